@@ -3,20 +3,23 @@
     sudo .venv/bin/python bench/writes.py [--profile default|fast] [--writes 400]
 
 Both run on a node of a lab with three nodes, over a connection that stays open. The change gives a group another
-description. The raw write puts as many bytes under one key as the change has written. It uses etcd's own HTTP
-interface, without any code of Quorate.
+description. The raw write puts as many bytes under one key as the change has written, through etcd's own HTTP
+interface. Both use the same client, Python's module `http.client`, and take turns, so that they meet the same load.
+A third figure is the same change through the Python client of Quorate.
 """
 
 from __future__ import annotations
 
 import argparse
 import http.client
+import itertools
 import json
-import ssl
+import socket
 import sys
 from base64 import b64decode, b64encode
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from pathlib import Path
 from statistics import median
 from time import perf_counter
 from urllib.parse import urlsplit
@@ -37,74 +40,74 @@ GROUP = "written"
 ON_NODE = "--on-node"
 TARGET = 2.0
 """How many times longer than the raw write the change may take."""
+TURNS = 5
 LIMIT_S = 120.0
 
 
-class Etcd:
-    """One connection to a member of etcd, without any code of Quorate."""
+class LocalConnection(http.client.HTTPConnection):
+    """A connection to the API over the socket of this node."""
 
-    def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
-        address = urlsplit(url).netloc
-        self._connection = (
-            http.client.HTTPSConnection(address, context=tls)
-            if tls is not None
-            else http.client.HTTPConnection(address)
-        )
-
-    def ask(self, path: str, body: bytes) -> bytes:
-        """Send a request, and return the answer."""
-        self._connection.request("POST", path, body)
-        answer = self._connection.getresponse()
-        text = answer.read()
-        assert answer.status == 200, text
-        return text
-
-    def written_bytes(self, change: Callable[[], object]) -> int:
-        """Return the size of all keys and values that a change writes in one transaction."""
-        everything = json.dumps({"key": "AA==", "range_end": "AA=="}).encode()
-        before = int(json.loads(self.ask("/v3/kv/range", everything))["header"]["revision"])
-        change()
-        sizes = Counter[int]()
-        for one in json.loads(self.ask("/v3/kv/range", everything))["kvs"]:
-            if (revision := int(one["mod_revision"])) > before:
-                sizes[revision] += len(b64decode(one["key"])) + len(b64decode(one["value"]))
-        return max(sizes.values())
+    def __init__(self, path: Path) -> None:
+        super().__init__("localhost")
+        self.sock = socket.socket(socket.AF_UNIX)
+        self.sock.connect(str(path))
 
 
-def median_ms(write: Callable[[int], object], count: int) -> float:
-    """Return the median time of many writes in milliseconds, after a tenth as many that do not count."""
-    times = []
-    for number in range(-count // 10, count):
-        began_s = perf_counter()
-        write(number)
-        if number >= 0:
-            times.append(1000 * (perf_counter() - began_s))
-    return median(times)
+def ask(connection: http.client.HTTPConnection, method: str, path: str, body: object) -> bytes:
+    """Send a request with a JSON body, and return the answer."""
+    connection.request(method, path, json.dumps(body).encode())
+    answer = connection.getresponse()
+    text = answer.read()
+    assert answer.status < 300, text
+    return text
 
 
-def compare(etcd: Etcd, count: int) -> tuple[float, float, int]:
-    """Return the median times of a change and of a raw write in milliseconds, and their size in bytes."""
-    with open_cluster() as cluster:
+def written_bytes(etcd: http.client.HTTPConnection, change: Callable[[], object]) -> int:
+    """Return the size of all keys and values that a change writes in one transaction."""
+    everything = {"key": "AA==", "range_end": "AA=="}
+    before = int(json.loads(ask(etcd, "POST", "/v3/kv/range", everything))["header"]["revision"])
+    change()
+    sizes = Counter[int]()
+    for one in json.loads(ask(etcd, "POST", "/v3/kv/range", everything))["kvs"]:
+        if (revision := int(one["mod_revision"])) > before:
+            sizes[revision] += len(b64decode(one["key"])) + len(b64decode(one["value"]))
+    return max(sizes.values())
 
-        def change(number: int) -> None:
-            body = PropertyChange(properties={"description": f"change {number}"})
-            cluster.change("PATCH", "groups", GROUP, body=body)
 
-        size = etcd.written_bytes(lambda: change(count))
-        change_ms = median_ms(change, count)
-    key = b"/bench/written"
-    value = b64encode(b"v" * (size - len(key))).decode()
-    put = json.dumps({"key": b64encode(key).decode(), "value": value}).encode()
-    return change_ms, median_ms(lambda _: etcd.ask("/v3/kv/put", put), count), size
+def medians_ms(writers: Sequence[Callable[[], object]], count: int) -> list[float]:
+    """Return the median time of each writer in milliseconds. The first turn of each writer does not count."""
+    times: list[list[float]] = [[] for _ in writers]
+    for _ in range(TURNS + 1):
+        for write, found in zip(writers, times, strict=True):
+            for _ in range(count // TURNS):
+                began_s = perf_counter()
+                write()
+                found.append(1000 * (perf_counter() - began_s))
+    return [median(found[count // TURNS :]) for found in times]
 
 
 def on_node(count: int) -> None:
-    """Measure on this node, and print the result as JSON."""
+    """Measure on this node. Print the three times in milliseconds and the size of a write in bytes, as JSON."""
     paths = FilePaths.from_environment()
     identity = load_identity(paths)
     assert identity is not None
     own = next(spec for spec in load_replica(paths, identity).nodes if spec.node == identity.node)
-    print(json.dumps(compare(Etcd(own.client_url, tls_context(paths.pki)), count)))
+    etcd = http.client.HTTPSConnection(urlsplit(own.client_url).netloc, context=tls_context(paths.pki))
+    api = LocalConnection(paths.service_socket)
+    changes = ({"description": f"change {number}"} for number in itertools.count())
+
+    def change() -> None:
+        ask(api, "PATCH", f"/v1/groups/{GROUP}", {"properties": next(changes)})
+
+    size, key = written_bytes(etcd, change), b"/bench/written"
+    put = {"key": b64encode(key).decode(), "value": b64encode(b"v" * (size - len(key))).decode()}
+    with open_cluster() as cluster:
+        writers = (
+            change,
+            lambda: ask(etcd, "POST", "/v3/kv/put", put),
+            lambda: cluster.change("PATCH", "groups", GROUP, body=PropertyChange(properties=dict(next(changes)))),
+        )
+        print(json.dumps([*medians_ms(writers, count), size]))
 
 
 def main() -> None:
@@ -127,11 +130,12 @@ def main() -> None:
         assert done.returncode == 0, done.stderr
     finally:
         clear(folder)
-    change_ms, raw_ms, size = json.loads(done.stdout)
+    change_ms, raw_ms, client_ms, size = json.loads(done.stdout)
     name = f"a change over one connection [{options.profile}]"
     report(f"{name}, median", change_ms, "ms", note=f"{size} bytes")
     report(f"a raw etcd write of the same size [{options.profile}], median", raw_ms, "ms")
     report(f"{name}, beside the raw write", change_ms / raw_ms, "times", TARGET)
+    report(f"a change through the Python client [{options.profile}], median", client_ms, "ms")
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ work for each name in the body is small, and only the first wrong names are repo
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -41,7 +42,7 @@ def read_body(data: bytes, kind: type[V]) -> V:
 
 def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
     """Return the value of type `kind` that has these fields. Raise Refused with all problems."""
-    fields = {field.name: field for field in msgspec.structs.fields(kind)}
+    fields = _fields_of(kind)
     # Hundreds of thousands of objects would keep the garbage collector busy, so these names stay texts.
     unknown: list[str | _UnknownField] = [name for name in raw if name not in fields]
     problems = list[Problem]()
@@ -59,6 +60,12 @@ def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
     if problems:
         raise Refused(problems)
     return kind(**good)
+
+
+@functools.cache
+def _fields_of(kind: type[Value]) -> Mapping[str, msgspec.structs.FieldInfo]:
+    """Return the fields of a type by name. msgspec evaluates their annotations at each call, which is slow."""
+    return {field.name: field for field in msgspec.structs.fields(kind)}
 
 
 def _unknown_field(found: str | _UnknownField, fields: Collection[str]) -> Problem:

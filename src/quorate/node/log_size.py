@@ -9,9 +9,11 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.disk_work import DiskNotResponding, DiskWork
-from quorate.files.growing_logs import limit_log_size
+from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
 
 CHECK_INTERVAL_S: Final = 1.0
+QUIET_INTERVAL_S: Final = 4.0
+"""Seconds until the next check if no log has grown since the check before."""
 DISK_LIMIT_S: Final = 10.0
 
 
@@ -21,13 +23,20 @@ async def keep_logs_short(folder: Path, rest: Callable[[float], Awaitable[None]]
     `rest` waits for at least so many seconds.
     """
     disk = DiskWork(f"the disk of {folder}", DISK_LIMIT_S)
+    former, size = -1, 0
     while True:
-        await rest(CHECK_INTERVAL_S)
+        await rest(QUIET_INTERVAL_S if size == former else CHECK_INTERVAL_S)
         with contextlib.suppress(DiskNotResponding):
-            await disk.run(lambda: _shorten_logs(folder))
+            former, size = size, await disk.run(lambda: _shorten_logs(folder))
 
 
-def _shorten_logs(folder: Path) -> None:
+def _shorten_logs(folder: Path) -> int:
+    """Shorten the logs that are too long. Return the size of all logs before that, in bytes."""
+    total = 0
     for path in folder.glob("*.log"):
         with contextlib.suppress(OSError):  # if the disk is full, a later check shortens the log
-            limit_log_size(path)
+            size = path.stat().st_size
+            total += size
+            if size > MAX_LOG_BYTES:
+                limit_log_size(path)
+    return total

@@ -1,7 +1,7 @@
 """Run the watchdog thread, which ends the resource host if its event loop no longer works.
 
 The watchdog thread watches the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04
-§1.1). The thread checks them at the end of the lease, and at least every SLEEP_LIMIT_S seconds.
+§1.1). The thread checks them at the end of the lease, and at least every SLEEP_LIMIT_S seconds while a resource runs.
 
 At the end of the lease, the thread orders the event loop to end all resources that were started under that lease. If a
 resource has not ended `end_limit_s` seconds later, the thread ends the resource host. The kernel then also ends the
@@ -21,6 +21,7 @@ import json
 import os
 import sys
 import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -35,6 +36,9 @@ SLEEP_LIMIT_S: Final = 0.05
 The thread cannot sleep until the end of the lease, because the lease may be revoked earlier. A sleep also lasts longer
 if the machine is suspended.
 """
+
+IDLE_SLEEP_S: Final = 1.0
+"""The time between two checks while no resource runs, in seconds. Only the limits of calls must be checked then."""
 
 PING_INTERVAL_S: Final = 0.5
 
@@ -72,7 +76,8 @@ class WatchdogThread:
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
         self._ping_answered_s = boot_time_s()
-        self._stop = threading.Event()
+        self._stops = False
+        self._woken = threading.Event()
         self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)
 
     def start(self) -> None:
@@ -81,7 +86,8 @@ class WatchdogThread:
 
     def stop(self) -> None:
         """Stop the watchdog thread. The event loop may still be running."""
-        self._stop.set()
+        self._stops = True
+        self._woken.set()
         self._thread.join()
 
     def lease_is_valid(self) -> bool:
@@ -94,20 +100,25 @@ class WatchdogThread:
             # Note the incarnation now, not at the next check of the thread. At that time, the lease may already belong
             # to another incarnation.
             self._started_under[resource_id] = 0 if self._lease is None else self._lease.read().incarnation_hash
+            if len(self._started_under) == 1:
+                self._woken.set()
 
     def remove_resource(self, resource_id: str) -> None:
         """Note that all programs and addresses of a resource have ended."""
         self._started_under.pop(resource_id, None)
 
     def _run(self) -> None:
-        sleep_s = 0.0
-        while not self._stop.wait(sleep_s):
+        while not self._stops:
             now_s = boot_time_s()
             sleep_s = min(SLEEP_LIMIT_S, self.check_lease(now_s))
             self._check_calls(now_s)
             self._check_loop(now_s)
             for periodic_call in self.periodic_calls:
                 periodic_call(now_s, self._lease_was_valid)
+            if self._started_under:
+                time.sleep(sleep_s)  # needs less processor time than a wait for an event
+            elif self._woken.wait(IDLE_SLEEP_S):
+                self._woken.clear()
 
     def check_lease(self, now_s: float) -> float:
         """Check the lease, and return how many seconds the thread may sleep until the next check of the lease.
@@ -166,7 +177,7 @@ class WatchdogThread:
         try:
             self._loop.call_soon_threadsafe(call)
         except RuntimeError:
-            self._stop.set()  # the loop is closed, because the host is ending
+            self._stops = True  # the loop is closed, because the host is ending
 
     def _deadlock(self, hanging_call: RunningCall, now_s: float) -> None:
         """Report which call hangs, then end the resource host."""

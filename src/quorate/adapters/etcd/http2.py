@@ -37,8 +37,13 @@ _UNREAD_BYTES: Final = 1 << 20
 """If more bytes of a stream are unread, the connection receives nothing until they are read."""
 
 _CONFIGURATION: Final = H2Configuration(
-    header_encoding="utf-8", validate_outbound_headers=False, normalize_outbound_headers=False
+    header_encoding="utf-8",
+    validate_outbound_headers=False,
+    normalize_outbound_headers=False,
+    validate_inbound_headers=False,
+    normalize_inbound_headers=False,
 )
+"""The checks of headers protect programs that pass headers on. This client only looks for the status in them."""
 
 
 class Connection(asyncio.Protocol):

@@ -48,6 +48,9 @@ The default of etcd is 100,000, for far larger machines. After the first snapsho
 instead of log entries. This should happen every day and not once a year, so that faults in it are found.
 """
 
+BATCH_INTERVAL_MS = 500
+"""How often etcd copies the changes from its log into its database file. A change is durable when it is in the log."""
+
 
 class MemberTls(LocalValue):
     """The paths of a member's certificates and key.
@@ -119,6 +122,7 @@ def argv(settings: MemberSettings, binary: Path = BUNDLED_BINARY) -> list[str]:
         "pre-vote": "true",
         "strict-reconfig-check": "true",
         "snapshot-count": str(SNAPSHOT_COUNT),
+        "backend-batch-interval": f"{BATCH_INTERVAL_MS}ms",
         "quota-backend-bytes": str(settings.quota_bytes),
         "max-txn-ops": str(settings.max_txn_ops),
         "max-request-bytes": str(MAX_REQUEST_BYTES),
@@ -135,6 +139,11 @@ def argv(settings: MemberSettings, binary: Path = BUNDLED_BINARY) -> list[str]:
     if settings.peers_from_anywhere:
         flags["experimental-peer-skip-client-san-verification"] = "true"
     return [str(binary), *(f"--{flag}={value}" for flag, value in flags.items())]
+
+
+def command(settings: MemberSettings, binary: Path) -> tuple[str, ...]:
+    """Return the command line of `argv`, with one scheduler thread: an idle leader then needs a quarter less time."""
+    return ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, binary))
 
 
 async def end_process(process: asyncio.subprocess.Process, limit_s: float) -> None:

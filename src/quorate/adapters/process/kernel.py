@@ -32,6 +32,7 @@ _MNT_DETACH: Final = 2
 _PR_SET_PDEATHSIG: Final = 1
 _PR_GET_PDEATHSIG: Final = 2
 _PR_CAPBSET_DROP: Final = 24
+_PR_SET_TIMERSLACK: Final = 29
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _CAPABILITY_HEADER: Final = (0x2008_0522, 0)
 """The header for capget and capset: version 3 of the format, and 0 for the calling thread."""
@@ -62,6 +63,11 @@ def signal_of_parents_end() -> int:
 def forbid_new_privileges() -> None:
     """Forbid this process and its children to gain privileges by setuid programs or file capabilities."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "prctl")
+
+
+def set_timer_slack(slack_us: int) -> None:
+    """Let the kernel end each wait of this process and of its children up to so many microseconds late."""
+    _raise_on_error(_LIBRARY.prctl(_PR_SET_TIMERSLACK, 1000 * slack_us, 0, 0, 0), "prctl")
 
 
 def forbid_capabilities(numbers: Iterable[int]) -> None:

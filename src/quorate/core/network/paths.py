@@ -146,6 +146,11 @@ class PeerPaths:
         if path is not None:
             path.received_at = now
 
+    def all_work(self, now: float) -> bool:
+        """Return True if a heartbeat has arrived on every path within half of the suspicion time."""
+        pace_of = self._paces.of
+        return all(now - path.at < pace_of(node).suspicion_s / 2 for (node, _), path in self._paths.items())
+
     def silent_networks(self, now: float) -> frozenset[str]:
         """Return the networks on which no datagram of any peer has arrived for half of the suspicion time."""
         alive = {

@@ -57,9 +57,12 @@ class MemberHealth:
 
     def measured(self, total_s: float, writes: int) -> None:
         """Record how many durable writes the member has made since its start, and how long they took together."""
-        before, self._writes = self._writes, (total_s, writes)
-        if before is None or writes - before[1] < MIN_WRITES or total_s < before[0]:
-            return  # too few writes for a mean, or the member was restarted
+        before = self._writes
+        if before is not None and total_s >= before[0] and 0 <= writes - before[1] < MIN_WRITES:
+            return  # too few writes for a mean; they count in the next measurement
+        self._writes = (total_s, writes)
+        if before is None or total_s < before[0] or writes < before[1]:
+            return  # the member was restarted
         mean_ms = (total_s - before[0]) / (writes - before[1]) * 1000
         self._slow_windows = self._slow_windows + 1 if mean_ms >= SLOW_MS else 0
         self.slow_ms = round(mean_ms / STEP_MS) * STEP_MS if self._slow_windows >= 2 else 0

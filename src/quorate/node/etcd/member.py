@@ -17,7 +17,7 @@ from pathlib import Path
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, argv, find_binary
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.timings import Timings
 from quorate.core.quorum.votes import MAX_VOTERS
@@ -186,11 +186,7 @@ class LocalMember:
             new=new,
         )
         self._file_paths.store.mkdir(parents=True, exist_ok=True)
-        # With only one scheduler thread, an idle leader of etcd needs a quarter less processor time (measured: 4.5 %
-        # instead of 6.0 %).
-        self._context.send_to_sentinel(
-            RunProcess("etcd", ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, self._binary)))
-        )
+        self._context.send_to_sentinel(RunProcess("etcd", command(settings, self._binary)))
 
     async def run(self) -> None:
         """Get a vote for this node whenever the node has none and should have one. Never returns."""

@@ -34,8 +34,10 @@ from quorate.ports.store import StoreError
 from quorate.wire.lease_page import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
-MEASURE_EVERY: Final = 30
-"""The disk of the member is measured only at every thirtieth check of the member."""
+QUIET_INTERVAL_S: Final = 5.0
+"""Seconds between two questions to a working member while the database does not change, and all nodes are heard."""
+MEASURE_INTERVAL_S: Final = 30.0
+"""Seconds between two measurements of the member's disk."""
 COMPARE_INTERVAL_S: Final = 900.0
 COMPARE_SOON_S: Final = 10.0
 """Seconds until the data of members are compared again, if no comparison was possible or if the data differed."""
@@ -71,7 +73,10 @@ class MemberHealthTask:
         self._ports = ports
         self._now = now
         self._health = MemberHealth()
-        self._checks = 0
+        self._measure_at = 0.0
+        self._answers: tuple[int, ...] = ()
+        """The revisions of the replica at the member's last two answers, if nothing went wrong since then."""
+        self._answered_at = 0.0
         self.trusted = True
         """True if the member's data were compared since its start, or if it already ran before this service started."""
         self._pid = 0
@@ -102,9 +107,15 @@ class MemberHealthTask:
         elif self._age.stopped is not None:
             self._differs = self._age.problem()
             self._trust(False)
+        elif self._is_quiet():
+            self._health.looked(self._now(), answered=True)
         else:
+            answers, self._answers = self._answers, ()
             try:
+                revision, pid = self._view.position.revision, self._pid
                 status = await self._etcd_client.status(endpoint)
+                if status.leader and pid == self._pid:
+                    self._answers, self._answered_at = (*answers[-1:], revision), self._now()
                 self._age.looked(status.header.member_id, status.raftIndex, led=bool(status.leader))
                 self._health.looked(self._now(), answered=True)
                 if self._now() >= self._compare_at:
@@ -117,8 +128,23 @@ class MemberHealthTask:
         fails = self._health.fails(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
 
+    def _is_quiet(self) -> bool:
+        """Return True if the member would give the same answer as before, as far as this node can see.
+
+        The other nodes learn the member's log position only with its second answer (`MemberAge.looked`).
+        """
+        context, revision = self._context, self._view.position.revision
+        return (
+            self._answers == (revision, revision)
+            and self._now() < min(self._answered_at + QUIET_INTERVAL_S, self._compare_at)
+            and context.replica_age_s() < CHECK_INTERVAL_S
+            and not (context.report is None or context.report.silent)
+        )
+
     def process(self, pid: int) -> None:
         """Note the process id of the member, as the sentinel reports it. The id is 0 if the member does not run."""
+        if pid != self._pid:
+            self._answers = ()
         if pid == 0:
             self._age.ended()
         if pid in {0, self._pid}:
@@ -154,8 +180,8 @@ class MemberHealthTask:
         self._compare_at = self._now() + (COMPARE_INTERVAL_S if others and not what else COMPARE_SOON_S)
 
     async def _measure(self, endpoint: str) -> None:
-        self._checks += 1
-        if self._checks % MEASURE_EVERY == 1:
+        if self._now() >= self._measure_at:
+            self._measure_at = self._now() + MEASURE_INTERVAL_S
             found = durations(await self._etcd_client.metrics(endpoint))
             if found is not None:
                 self._health.measured(*found)

@@ -30,7 +30,11 @@ from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.2
 CHECK_SELDOM_S: Final = 5.0
-"""Seconds between two checks of the votes while nothing has changed."""
+"""Seconds between two checks of the votes while nothing has changed.
+
+Each check is an entry in the log of all members. So only the coordinator repeats it, unless the cluster has a quorum
+resource: the node that starts this member needs the list of all members.
+"""
 
 
 class VoterTask:
@@ -56,7 +60,8 @@ class VoterTask:
             context = self._context
             known = self._decision_inputs()
             busy = context.view.authority.pending_voters or context.view.quorum_spec.kind
-            if known == checked and not (busy and self._unfinished()) and loop.time() < checked_at + CHECK_SELDOM_S:
+            is_due = (busy or context.leads()) and loop.time() >= checked_at + CHECK_SELDOM_S
+            if known == checked and not (busy and self._unfinished()) and not is_due:
                 continue
             try:
                 members = await context.etcd_client.members(timeout_s=1.0)

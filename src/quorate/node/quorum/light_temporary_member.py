@@ -17,7 +17,7 @@ import os
 import shutil
 from typing import Final
 
-from quorate.adapters.etcd.program import argv
+from quorate.adapters.etcd.program import command
 from quorate.adapters.routes import Routes
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
@@ -74,7 +74,7 @@ class LightTemporaryMember:
         )
         settings = replace(settings, peers_from_anywhere=True)
         self._address(other, owned=True)
-        line = ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, etcd_binary(context.settings.etcd)))
+        line = command(settings, etcd_binary(context.settings.etcd))
         context.send_to_sentinel(channel.RunProcess(PROCESS, line))
         self.replaced_node, self.since = other, boot_time_s()
         return ""

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, argv
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.core.quorum.storage_claims import ControlMode, wanted_mode
 from quorate.model import keys
 from quorate.model.base import decode, encode
@@ -237,7 +237,7 @@ class QuorumResourceTask:
             election_ms=round(timings.store_election_s * 1000),
             tls=MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem"),
         )
-        return ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, etcd_binary(self._context.settings.etcd)))
+        return command(settings, etcd_binary(self._context.settings.etcd))
 
     # ---------------------------------------------------------------- reporting
 

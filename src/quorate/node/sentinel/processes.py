@@ -8,6 +8,7 @@ The sentinel loads this module, so this module uses only Python's standard libra
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import os
 import signal
@@ -16,6 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import state_of
 from quorate.files.growing_logs import MAX_LOG_BYTES, former_log
 from quorate.node.hardening import log
@@ -38,6 +40,11 @@ HANG_LIMIT_S: Final = 10.0
 
 The code of a resource type can make its host ignore signals.
 """
+
+USUAL_TIMER_SLACK_US: Final = 50
+"""How late the kernel may end a wait of an ordinary process. Children of a real-time process would have no slack."""
+DATABASE_TIMER_SLACK_US: Final = 1000
+"""The same for etcd. While etcd works, one of its threads wakes every 20 microseconds without slack (decision 0205)."""
 
 
 def end_with_parent(parent: int) -> None:
@@ -290,6 +297,8 @@ class Children:
                 reset_priority()
                 if self.resources_group is not None:
                     join_group(self.resources_group)
+            with contextlib.suppress(OSError):  # the process only needs more processor time
+                kernel.set_timer_slack(DATABASE_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)
             os.execve(child.argv[0], list(child.argv), {**os.environ, **child.environment})  # noqa: S606
         except OSError as problem:

@@ -54,6 +54,8 @@ CHILD_END_LIMIT_S: Final = 5.0
 CHECK_INTERVAL_S: Final = 0.04
 """Seconds between two checks of processes, paths and routes. A lost network is only noticed after several heartbeats.
 """
+QUIET_CHECK_INTERVAL_S: Final = 0.5
+"""Seconds between two checks while no heartbeat is late on any path."""
 STALL_S: Final = 0.3
 """If a step is this many seconds late, the machine did not run the sentinel, and perhaps other processes, for a while.
 """
@@ -171,7 +173,7 @@ class Sentinel:
         self._settings_of_peers: dict[type, channel.Peers | channel.Pace] = {}
         """The last message of each kind about the peers and their timings."""
         self._lease_renewed = False
-        self._bind_at = self._bound_at = self._check_at = 0.0
+        self._bind_at = self._bound_at = self._checked_at = 0.0
         self._stopping = False
         self._stop_limit_at = 0.0
         self._kill_at = 0.0
@@ -260,10 +262,17 @@ class Sentinel:
             self._lease_renewed = False
             self._replace_programs()
         self._watchdog.step(safe=self.loop.lease.safe(now))
-        if now >= min(self._check_at, *due[1:]):
-            self._check_at = now + CHECK_INTERVAL_S
+        if now >= min(due[1:]) or self._needs_check(now):
+            self._checked_at = now
             self._check(now)
         self.done = self._stopping and not self._processes.children.running()
+
+    def _needs_check(self, now: float) -> bool:
+        since_s = now - self._checked_at
+        if since_s < CHECK_INTERVAL_S:
+            return False
+        is_quiet = not self._path_reporter.lost and self.loop.exchange.paths.all_work(now)
+        return since_s >= QUIET_CHECK_INTERVAL_S or not is_quiet
 
     def _check(self, now: float) -> None:
         """Check everything that is not as urgent as heartbeats and the lease."""
@@ -329,6 +338,7 @@ class Sentinel:
     def _learn(self, addresses: dict[int, dict[str, str]]) -> None:
         self._network.learn(addresses)
         self.loop.learn(self._network.peers(), boot_time_s())
+        self._checked_at = 0.0
 
     # ---------------------------------------------------------------- the service
 
@@ -336,6 +346,7 @@ class Sentinel:
         self.loop.report_now(boot_time_s())
         self._processes.service_connected(boot_time_s())
         self._path_reporter.resend_all()
+        self._checked_at = 0.0
         if self._stop_limit_at:
             self._service_connection.send(channel.StopNode())  # the former service did not finish the stop
 

@@ -44,6 +44,8 @@ class RunLoop:
         self._stepping = False
         self._stepped_at = 0.0
         """The time of the last step, in seconds since boot."""
+        self._progress_at = 0.0
+        """When the sentinel was last told that this service makes progress, in seconds since boot."""
         self.lease_is_safe = asyncio.Event()
         """Set when this service has seen or renewed a lease that needs no renewal for a while. Never cleared."""
         self.ended = asyncio.Event()
@@ -93,8 +95,18 @@ class RunLoop:
                     self.step()
                 await asyncio.sleep(self._context.timings.heartbeat_s)
             else:
-                self._context.send_to_sentinel(channel.Progress())
+                self._show_progress(now)
                 await asyncio.sleep(self._context.timings.progress_interval_s)
+
+    def _show_progress(self, now: float) -> None:
+        """Tell the sentinel that this service makes progress, unless it was told so a moment ago.
+
+        The sentinel answers with a report only once in each heartbeat interval, so more messages would only wake it.
+        """
+        report, interval_s = self._context.report, self._context.timings.heartbeat_s
+        if report is None or now - min(self._progress_at, report.now) >= interval_s:
+            self._progress_at = now
+            self._context.send_to_sentinel(channel.Progress())
 
     def look(self) -> None:
         """Take a step if something has changed or is due."""
@@ -135,7 +147,7 @@ class RunLoop:
                         self._log.noted(rule, branch, node, detail)
                     case Decided(assignment=assignment):
                         self._log.decided(assignment)
-            self._context.send_to_sentinel(channel.Progress())
+            self._show_progress(boot_time_s())
         finally:
             self._stepping = False
             self._context.wake_waiting_tasks()

@@ -21,7 +21,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, argv, end_process
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, end_process
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.strangers import ACCEPT_BATCH, HANDSHAKE_LIMIT_S, UnidentifiedConnections, end_at_once, tcp_listener
 from quorate.client.errors import CallFailed
@@ -221,14 +221,13 @@ class WitnessedCluster:
     async def _run_member(self, member: int, listed: tuple[Member, ...]) -> None:
         """Run the database member until it ends, or until the task is cancelled."""
         self._log_once(f"database member {member:x} is running")
-        words = argv(self._settings(member, listed), etcd_binary(self._etcd))
         # Nodes connect from changing addresses. So etcd checks that the cluster's own authority signed a node's
         # certificate. etcd does not compare the addresses in the certificate with the address of the node.
-        words.append("--experimental-peer-skip-client-san-verification=true")
+        settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._folder.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._folder.log.open("ab") as output:
             process = await asyncio.create_subprocess_exec(
-                *("setpriv", "--pdeathsig", "KILL", "--", "/usr/bin/env", "GOMAXPROCS=1", *words),
+                *("setpriv", "--pdeathsig", "KILL", "--", *command(settings, etcd_binary(self._etcd))),
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
