@@ -153,7 +153,7 @@ def _make_endpoint(
                 answer = await call.make_once(handler, makes_one_change=one_change)
         except PreviewOnly as previewed:
             answer = await _preview_answer(context, route, previewed)
-        context.note("trace", "request", method=request.method, path=request.url.path, author=call.author)
+        context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
         if text_width is not None:
             return PlainTextResponse(await text_of(answer, text_width), headers=_NOT_STORED)
         pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed

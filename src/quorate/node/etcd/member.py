@@ -9,6 +9,7 @@ steps.
 
 from __future__ import annotations
 
+import asyncio
 import os
 import re
 import shutil
@@ -192,16 +193,18 @@ class LocalMember:
         """Get a vote for this node whenever the node has none and should have one. Never returns."""
         message = ""
         while True:
-            known = self._view.nodes.get(self._identity.node)
+            known, is_under_way = self._view.nodes.get(self._identity.node), False
             if known is not None and (known.record.vote_pending or not known.record.votes):
                 try:
                     waiting = await self._advance(known)
+                    is_under_way = not waiting
                 except (EtcdError, StoreError) as problem:
-                    waiting = f"this node has no vote yet: {problem}"
+                    waiting, is_under_way = f"this node has no vote yet: {problem}", True
                 if waiting and waiting != message:
                     log.info("database member", detail=waiting)
                 message = waiting
-            await self._context.rest(STEP_PAUSE_S)
+            # No change of the database tells when etcd accepts the next step, so no step of the service is awaited.
+            await (asyncio.sleep if is_under_way else self._context.rest)(STEP_PAUSE_S)
 
     async def _advance(self, known: Known[NodeSpec]) -> str:
         """Do the next step on the way to this node's vote. Return why there is nothing to do, or ""."""
