@@ -14,7 +14,8 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Callable
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +27,7 @@ from quorate.lab.probes import database_prober
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.resources.postgresql.server import PROGRAMS
+from quorate.sdk.overriding import override
 from quorate.wire.lease_page import boot_time_s
 
 LAB: Final = "bench-database"
@@ -36,17 +38,97 @@ MOVE_MS: Final = 500
 CRASH_MS: Final = 1000
 
 
-class Bench:
+class Database(ABC):
+    """A replicated database on the three nodes of a lab. Each subclass runs it with another cluster program."""
+
+    def __init__(self, scenario: Scenario, profile: str, runs: int, hosts: str) -> None:
+        """`hosts` has the addresses that the clients try, with commas between them."""
+        self._scenario, self._profile, self._runs, self._hosts = scenario, profile, runs, hosts
+        self._record = scenario.lab.folder / "commits"
+
+    def measure(self, wanted: Sequence[str], targets: Mapping[str, float]) -> None:
+        """Report how long no commit is acknowledged after each wanted fault, and how many commits were lost."""
+        for fault, name, act in (
+            ("move", "planned move of a database", self.move),
+            ("crash", "crash of the primary", self.crash),
+            ("power", "power loss of the primary", self.power),
+        ):
+            if fault in wanted:
+                pauses_ms = [self._pause_ms(act) for _ in range(self._runs)]
+                report_runs(f"{name} [{self._profile}]", pauses_ms, "ms", targets.get(fault))
+        kept = {int(row) for row in self._query("SELECT number FROM written").split()}
+        lost = {commit.row for commit in database_prober.read(self._record)} - kept
+        report(f"acknowledged commits that were lost [{self._profile}]", len(lost), "commits", targets.get("lost"))
+
+    @abstractmethod
+    def move(self) -> None:
+        """Move the primary to another node."""
+
+    def crash(self) -> None:
+        """Kill all processes of the primary."""
+        lab = self._scenario.lab
+        for process in lab.backend.processes(lab.machine(self._owner())):
+            with contextlib.suppress(OSError):  # it can end with another one
+                if Path(f"/proc/{process}/comm").read_text() == "postgres\n":
+                    os.kill(process, signal.SIGKILL)
+
+    def power(self) -> None:
+        """Switch off the node with the primary."""
+        self._scenario.lab.power_off(self._owner())
+
+    def _pause_ms(self, act: Callable[[], object]) -> float:
+        """Wait until the cluster is complete, and call `act`. Return the longest time without a commit after that."""
+        lab = self._scenario.lab
+        for machine in lab.plan.node_machines:
+            if not lab.backend.is_on(machine):
+                self._switch_on(machine.name)
+        self._until_whole()
+        with probing(lab, f"{self._hosts}:5432", self._record, program=database_prober.__name__):
+            time.sleep(1.0)
+            began_s = boot_time_s()
+            act()
+            acted_s = boot_time_s()  # `act` can take more than a second to find the primary
+            self._scenario.until("commits are acknowledged again", lambda: self._works_since(acted_s), LIMIT_S)
+            time.sleep(1.0)
+        return 1000 * database_prober.longest_pause_s(database_prober.read(self._record), began_s)
+
+    def _works_since(self, acted_s: float) -> bool:
+        """Return True if commits are acknowledged now, and the fault was at least a second ago."""
+        commits = database_prober.read(self._record)
+        return boot_time_s() - acted_s > 1.0 and commits[-1].at_s > boot_time_s() - 0.2
+
+    def _create_table(self) -> None:
+        statement = "CREATE TABLE IF NOT EXISTS written (number bigint PRIMARY KEY); SELECT 'created'"
+        self._scenario.until("the table is created", lambda: "created" in self._query(statement), LIMIT_S)
+
+    def _query(self, statement: str) -> str:
+        lab = self._scenario.lab
+        source = f"host={self._hosts} user=postgres connect_timeout=5 target_session_attrs=read-write"
+        words = (f"{PROGRAMS}/psql", "-XAtq", "-d", source, "-c", statement)
+        return backends.run(lab.backend, lab.machine("client"), words, limit_s=LIMIT_S, capture=True).stdout
+
+    @abstractmethod
+    def _owner(self) -> str:
+        """Return the node with the primary."""
+
+    @abstractmethod
+    def _switch_on(self, node: str) -> None:
+        """Give a node its power back, and start the cluster program on it."""
+
+    @abstractmethod
+    def _until_whole(self) -> None:
+        """Wait until the primary has two replicas, and the cluster is ready for the next fault."""
+
+
+class Quorate(Database):
     """A cluster of three nodes with one replicated database."""
 
     def __init__(self, profile: str, runs: int) -> None:
         folder = default_folder(LAB)
         if folder.exists():
             clear(folder)
-        self._profile, self._runs = profile, runs
-        self._scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
+        super().__init__(Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
         self._scenario.bring_up()
-        self._record = folder / "commits"
         password = folder / "password"
         password.write_text("a secret of the replicas\n")
         cli = self._scenario.cli
@@ -61,71 +143,27 @@ class Bench:
             *("--set", "data_folder=/var/lib/quorate/database/data"),
         )
         cli(1, "group", "online", "db", "--wait")
-        self._until_whole()
-        self._query("CREATE TABLE written (number bigint PRIMARY KEY)")
+        self._create_table()
 
-    def measure(self, name: str, act: Callable[[], object], target_ms: float) -> None:
-        """Report how long no commit is acknowledged after `act`."""
-        pauses_ms = []
-        for _ in range(self._runs):
-            with probing(self._scenario.lab, f"{ADDRESS}:5432", self._record, program=database_prober.__name__):
-                time.sleep(1.0)
-                began_s = boot_time_s()
-                act()
-                self._scenario.until("commits are acknowledged again", lambda s=began_s: self._works_since(s), LIMIT_S)  # type: ignore[misc]
-                time.sleep(1.0)
-            commits = database_prober.read(self._record)
-            pauses_ms.append(1000 * database_prober.longest_pause_s(commits, began_s))
-            self._switch_on()
-            self._until_whole()
-        report_runs(f"{name} [{self._profile}]", pauses_ms, "ms", target_ms)
-
+    @override
     def move(self) -> None:
         """Move the group to another node."""
         self._scenario.cli(1, "group", "move", "db", "--to", "node3" if self._owner() != "node3" else "node2", "--wait")
 
-    def crash(self) -> None:
-        """Kill all processes of the primary."""
-        lab = self._scenario.lab
-        for process in lab.backend.processes(lab.machine(self._owner())):
-            with contextlib.suppress(OSError):  # it can end with another one
-                if Path(f"/proc/{process}/comm").read_text() == "postgres\n":
-                    os.kill(process, signal.SIGKILL)
-
-    def power(self) -> None:
-        """Switch off the node with the primary."""
-        self._scenario.lab.power_off(self._owner())
-
-    def report_lost(self) -> None:
-        """Report how many acknowledged commits the database does not have."""
-        kept = {int(row) for row in self._query("SELECT number FROM written").split()}
-        lost = {commit.row for commit in database_prober.read(self._record)} - kept
-        report(f"acknowledged commits that were lost [{self._profile}]", len(lost), "commits", 0)
-
-    def _works_since(self, began_s: float) -> bool:
-        """Return True if commits are acknowledged, and the group has come online since then, or has never stopped."""
-        commits = database_prober.read(self._record)
-        return boot_time_s() - began_s > 1.0 and commits[-1].at_s > boot_time_s() - 0.2
-
+    @override
     def _owner(self) -> str:
         return str(self._scenario.ask("group", "show", "db")["owner"])
 
-    def _switch_on(self) -> None:
-        lab = self._scenario.lab
-        for machine in lab.plan.node_machines:
-            if not lab.backend.is_on(machine):
-                lab.power_on(machine.name, program=PROGRAM)
+    @override
+    def _switch_on(self, node: str) -> None:
+        self._scenario.lab.power_on(node, program=PROGRAM)
 
+    @override
     def _until_whole(self) -> None:
         self._scenario.until("three nodes vote", lambda: self._scenario.all_vote(3), LIMIT_S)
         question = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
         self._scenario.until("two replicas follow", lambda: self._query(question).strip() == "2", LIMIT_S)
         time.sleep(2.0)
-
-    def _query(self, statement: str) -> str:
-        lab = self._scenario.lab
-        words = (f"{PROGRAMS}/psql", "-XAtq", "-d", f"host={ADDRESS} user=postgres connect_timeout=5", "-c", statement)
-        return backends.run(lab.backend, lab.machine("client"), words, limit_s=LIMIT_S, capture=True).stdout
 
 
 def main() -> None:
@@ -136,16 +174,9 @@ def main() -> None:
     parser.add_argument("--only", default="move,crash,power")
     options = parser.parse_args()
     prefer_own_programs()
-    wanted = options.only.split(",")
+    targets = {"move": MOVE_MS, "crash": CRASH_MS, "power": POWER_MS[options.profile], "lost": 0}
     try:
-        bench = Bench(options.profile, options.runs)
-        if "move" in wanted:
-            bench.measure("planned move of a database", bench.move, MOVE_MS)
-        if "crash" in wanted:
-            bench.measure("crash of the primary", bench.crash, CRASH_MS)
-        if "power" in wanted:
-            bench.measure("power loss of the primary", bench.power, POWER_MS[options.profile])
-        bench.report_lost()
+        Quorate(options.profile, options.runs).measure(options.only.split(","), targets)
     finally:
         clear(default_folder(LAB))
 

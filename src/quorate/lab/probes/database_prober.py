@@ -5,6 +5,8 @@
 Several clients insert one row after the other into the table `written`. A client that gets no answer within its limit
 connects again. For each acknowledged commit, the record has a line with the boot time in seconds and the number of the
 row. After SIGTERM, the program ends with status 0.
+
+The target can have several addresses with commas between them. Then a client tries one address after the other.
 """
 
 from __future__ import annotations
@@ -46,28 +48,29 @@ def longest_pause_s(commits: list[Commit], since_s: float) -> float:
     return max(later - earlier for earlier, later in pairwise(times) if later >= since_s)
 
 
-async def _write(source: str, first: int, record: TextIO) -> None:
+async def _write(sources: list[str], first: int, record: TextIO) -> None:
     """Insert the rows `first`, `first` + CLIENTS and so on."""
     row = first
     while True:
-        with contextlib.suppress(QueryFailed, TimeoutError):
-            async with asyncio.timeout(LIMIT_S):
-                session = await Session.open(source)
-            with contextlib.closing(session):
-                while True:
-                    row += CLIENTS
-                    async with asyncio.timeout(LIMIT_S):
-                        await session.ask(f"INSERT INTO written VALUES ({row})")
-                    record.write(f"{boot_time_s():.4f} {row}\n")
+        for source in sources:
+            with contextlib.suppress(QueryFailed, TimeoutError):
+                async with asyncio.timeout(LIMIT_S):
+                    session = await Session.open(source)
+                with contextlib.closing(session):
+                    while True:
+                        row += CLIENTS
+                        async with asyncio.timeout(LIMIT_S):
+                            await session.ask(f"INSERT INTO written VALUES ({row})")
+                        record.write(f"{boot_time_s():.4f} {row}\n")
         await asyncio.sleep(PAUSE_S)
 
 
 async def _main(target: str, path: Path) -> None:
-    host, _, port = target.rpartition(":")
-    source = f"host={host} port={port} user=postgres dbname=postgres"
+    hosts, _, port = target.rpartition(":")
+    sources = [f"host={host} port={port} user=postgres dbname=postgres" for host in hosts.split(",")]
     with path.open("a", buffering=1) as record:
         begin = int(boot_time_s() * 1000) * 1000  # no run uses the numbers of an earlier one
-        clients = asyncio.gather(*(_write(source, begin + number, record) for number in range(CLIENTS)))
+        clients = asyncio.gather(*(_write(sources, begin + number, record) for number in range(CLIENTS)))
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, clients.cancel)
         with contextlib.suppress(asyncio.CancelledError):
             await clients
