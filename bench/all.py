@@ -3,7 +3,7 @@
     bench/all [--quick] [--keep] [BENCHMARK ...]
 
 The exit status is 1 if a benchmark failed, or if a figure got clearly worse. A target that is missed as before does not
-change the exit status; the table shows it.
+change the exit status; the table shows it. Neither does a benchmark that is left out, because its program is missing.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from typing import Final
 
 import comparison
 from comparison import Run
-from figures import MISSED, REPORT, Figure
+from figures import LEFT_OUT, MISSED, REPORT, Figure
 from quorate.model.base import decode
 from quorate.output.render import plain_lines
 
@@ -81,6 +81,9 @@ BENCHMARKS: Final = (
     Benchmark("overload", profiles=("default",), quick="--nodes 3 --seconds 10"),
     Benchmark("upgrade", 60, ("default",), "--count 3"),
     Benchmark("process_failures", 40, ("fast",), "--count 6"),
+    Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50"),
+    Benchmark("keepalived", quick="--runs 2"),
+    Benchmark("patroni", 30, ("default", "shortest"), "--runs 1"),
 )
 
 
@@ -89,7 +92,7 @@ def main() -> int:
     options = arguments()
     chosen = [one for one in BENCHMARKS if one.name in options.benchmarks or not options.benchmarks]
     commands = {command: one.limit_min for one in chosen for command in one.commands(quick=options.quick)}
-    figures, failures = dict[str, list[Figure]](), dict[str, str]()
+    figures, failures, left_out = dict[str, list[Figure]](), dict[str, str](), dict[str, str]()
     if (load := os.getloadavg()[0]) > BUSY * (os.cpu_count() or 1):
         print(f"Other programs use this machine (load {load:.1f}), so that times are longer than they should be.")
     # A background shell lets its programs ignore SIGINT. With a handler here, the benchmarks react to the signal.
@@ -104,13 +107,17 @@ def main() -> int:
             failures[command] = "interrupted; the benchmarks after it did not run"
             print("interrupted")
             break
+        if problem.startswith(LEFT_OUT):
+            left_out[command] = problem.removeprefix(LEFT_OUT)
+            print(problem, flush=True)
+            continue
         print(f"{'FAILED after ' if problem else ''}{time.monotonic() - began_s:.0f} s", flush=True)
         if problem:
             failures[command] = problem.splitlines()[0]
             print(problem, flush=True)
     machine, kept = this_machine(), comparison.read(RESULTS)
     compared = [comparison.compare(one, command, machine, kept) for command in figures for one in figures[command]]
-    print("", *plain_lines(comparison.page(compared, failures)), sep="\n")
+    print("", *plain_lines(comparison.page(compared, failures, left_out)), sep="\n")
     if options.keep:
         print(f"\nkept in {comparison.write(RESULTS, run_to_keep(machine, figures))}")
     return int(bool(failures) or any(one.is_clearly_worse for one in compared))
@@ -132,7 +139,10 @@ def arguments() -> argparse.Namespace:
 
 
 def run(program: Path, options: Sequence[str], limit_s: float) -> tuple[list[Figure], str]:
-    """Run one benchmark. Return its figures, and what went wrong: a sentence, and the last lines of its output."""
+    """Run one benchmark. Return its figures, and what went wrong: a sentence, and the last lines of its output.
+
+    If the benchmark was left out, return its own line about that, which begins with `LEFT_OUT`.
+    """
     with tempfile.TemporaryDirectory() as folder:
         report, output = Path(folder, "figures"), Path(folder, "output")
         report.touch()
@@ -154,6 +164,8 @@ def run(program: Path, options: Sequence[str], limit_s: float) -> tuple[list[Fig
                 end(benchmark)
         figures = [decode(line, Figure, program.name) for line in report.read_bytes().splitlines()]
         last_lines = output.read_text(errors="replace").splitlines()[-LINES_SHOWN:]
+    if not problem and last_lines and last_lines[-1].startswith(LEFT_OUT):
+        return figures, last_lines[-1]
     return figures, "\n    ".join((problem, *last_lines)) if problem else ""
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -89,8 +90,16 @@ def _difference(run: Run, former: str, command: str, machine: str) -> str:
     return f"other options: {former}" if former != command else ""
 
 
-def page(comparisons: Sequence[Comparison], failures: Mapping[str, str]) -> Page:
-    """Return the table of all figures, then those that got clearly worse, and the benchmarks that failed."""
+def _side_by_side(comparisons: Iterable[Comparison]) -> list[Comparison]:
+    """Put figures together if their names differ only in the square brackets, which name a profile or a program."""
+    by_name = dict[str, list[Comparison]]()
+    for one in comparisons:
+        by_name.setdefault(re.sub(r" \[.*?\]", "", one.figure.name), []).append(one)
+    return [one for same in by_name.values() for one in same]
+
+
+def page(comparisons: Sequence[Comparison], failures: Mapping[str, str], left_out: Mapping[str, str]) -> Page:
+    """Return the table of all figures, those that got clearly worse, and the benchmarks that are missing or failed."""
     rows = tuple(
         (
             one.figure.name,
@@ -100,7 +109,7 @@ def page(comparisons: Sequence[Comparison], failures: Mapping[str, str]) -> Page
             shown(one.last, one.figure.unit) if one.last is not None else "-",
             one.change,
         )
-        for one in comparisons
+        for one in _side_by_side(comparisons)
     )
     worse = tuple(
         f"{one.figure.name}: {shown(one.figure.value, one.figure.unit)}, before: {shown(one.last, one.figure.unit)}"
@@ -108,7 +117,9 @@ def page(comparisons: Sequence[Comparison], failures: Mapping[str, str]) -> Page
         if one.is_clearly_worse and one.last is not None
     )
     failed = tuple(f"{command}: {problem}" for command, problem in failures.items())
+    missing = tuple(f"{command}: {reason}" for command, reason in left_out.items())
     sections = [Section(table=Table(("figure", "value", "target", "met", "last", "change"), rows))]
     sections += [Section("Clearly worse than in the last kept run", sentences=worse)] if worse else []
+    sections += [Section("Benchmarks that were left out", sentences=missing)] if missing else []
     sections += [Section("Benchmarks that failed", sentences=failed)] if failed else []
     return Page(tuple(sections))

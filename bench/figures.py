@@ -18,6 +18,8 @@ REPORT: Final = "QUORATE_BENCH_REPORT"
 """The environment variable with the name of the file to which every figure is added, one JSON object in each line."""
 MISSED: Final = 3
 """The exit status of a benchmark that has measured everything, but misses a target."""
+LEFT_OUT: Final = "left out: "
+"""The first words of the last line of a benchmark that cannot measure on this machine. Its exit status is 0."""
 CHANCE, CHANCE_OF_WORST = 0.25, 0.5
 """A figure that is worse by up to this part of its last value does not count as worse.
 

@@ -5,8 +5,7 @@
 Each of three nodes has a third of the groups. A start begins with the first of the requests that bring the groups
 online, 100 groups in each request. A takeover begins when a node loses power.
 
-For comparison: Pacemaker 2.1 with three nodes and 500 Dummy resources needs 44 s until the 167 resources of a lost node
-run again.
+`pacemaker.py` measures the same for Pacemaker.
 """
 
 from __future__ import annotations

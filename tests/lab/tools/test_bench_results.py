@@ -9,7 +9,7 @@ import pytest
 
 from all import BENCHMARKS, FOLDER, run
 from comparison import Comparison, Run, compare, page, read, write
-from figures import Figure
+from figures import LEFT_OUT, Figure
 from quorate.output.render import plain_lines
 
 MOVE = Figure(name="planned move", value=50.0, unit="ms", target=60.0)
@@ -49,7 +49,7 @@ def test_figures_are_compared_with_the_newest_run_of_the_same_machine_and_option
 
 def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed() -> None:
     slow = Figure(name="idle", value=7.25, unit="%", target=4)
-    lines = plain_lines(page([Comparison(MOVE, 30.0), Comparison(slow)], {"cli": "exit status 1"}))
+    lines = plain_lines(page([Comparison(MOVE, 30.0), Comparison(slow)], {"cli": "exit status 1"}, {}))
     assert [" ".join(line.split()) for line in lines[:3]] == [
         "FIGURE VALUE TARGET MET LAST CHANGE",
         "planned move 50 ms at most 60 ms yes 30 ms +67 %",
@@ -90,6 +90,29 @@ def test_benchmark_reports_its_figures_even_if_it_fails_or_takes_too_long(
     assert found.startswith(problem)
     assert bool(found) == bool(problem)
     assert (tmp_path / "cleared").exists()
+
+
+def test_figure_of_another_program_is_shown_below_the_same_figure_of_quorate() -> None:
+    names = ("move [fast], median", "move [fast], worst", "move [Pacemaker], median", "move [Pacemaker], worst")
+    lines = plain_lines(page([Comparison(Figure(name=name, value=1, unit="ms")) for name in names], {}, {}))
+    assert [line.split("  ")[0] for line in lines[1:]] == [names[0], names[2], names[1], names[3]]
+
+
+@pytest.mark.parametrize("name", ["pacemaker", "patroni", "keepalived"])
+def test_benchmark_of_a_program_that_is_not_installed_is_left_out(tmp_path: Path, name: str) -> None:
+    program = f"""
+        import runpy, shutil, sys
+        sys.path.insert(0, {str(FOLDER)!r})
+        shutil.which = lambda *_, **__: None
+        runpy.run_module({name!r}, run_name="__main__")
+    """
+    path = tmp_path / "benchmark.py"
+    path.write_text(textwrap.dedent(program))
+    figures, found = run(path, (), 60.0)
+    assert figures == []
+    assert found.startswith(LEFT_OUT)
+    assert f"apt-get install {name}" in found
+    assert plain_lines(page([], {}, {name: "why"}))[-2:] == ["Benchmarks that were left out", f"  - {name}: why"]
 
 
 def test_every_benchmark_is_run() -> None:

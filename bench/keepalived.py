@@ -1,0 +1,96 @@
+"""Measure keepalived on three lab machines, for comparison with Quorate. Prints one line per figure.
+
+    sudo .venv/bin/python bench/keepalived.py [--runs 10]
+
+Each figure has the name that it has in `outages.py`. keepalived only moves the address, so the web server runs on all
+nodes all the time. keepalived sends an advertisement and checks the web server every second. It has no quorum and no
+fencing. For a planned move, keepalived is stopped on the owner.
+"""
+
+from __future__ import annotations
+
+import argparse
+import time
+from collections.abc import Callable
+from typing import Final
+
+from figures import report_runs
+from other_clusters import NODES, machines, outage_ms, require, run, start
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
+from quorate.lab.process_watch import group_processes
+from quorate.lab.scenario import ADDRESS, PORT, WEB_SERVER, Scenario
+
+LAB: Final = "bench-keepalived"
+SETTINGS: Final = f"""
+vrrp_script server {{
+    script "/bin/bash -c ': </dev/tcp/127.0.0.1/{PORT}'"
+    interval 1
+    user root
+}}
+vrrp_instance web {{
+    interface {CLIENT_NETWORK.interface}
+    virtual_router_id 1
+    advert_int 1
+    nopreempt
+    @node1 priority 200
+    @node2 priority 150
+    @node3 priority 100
+    virtual_ipaddress {{
+        {ADDRESS}/24
+    }}
+    track_script {{
+        server
+    }}
+}}
+"""
+"""With equal priorities, two nodes can take the address at once. Then clients wait five seconds more."""
+
+
+def boot(lab: Lab, node: str) -> None:
+    """Start the web server and keepalived on a node."""
+    start(lab, node, *WEB_SERVER, "0.0.0.0", str(PORT))
+    start(lab, node, "keepalived", "--dont-fork", "--log-console", "--vrrp", f"--use-file={SHARED_POINT}/settings")
+
+
+def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
+    """Cause a fault on the owner of the address, and restart this node afterwards. Return the outage."""
+    lab = scenario.lab
+
+    def owners() -> list[str]:
+        return [node for node in NODES if run(lab, node, "ip", "address", "show", "to", ADDRESS)]
+
+    time.sleep(3.0)  # a node that has just started cannot take over yet
+    scenario.until("one node has the address", lambda: len(owners()) == 1)
+    (owner,) = owners()
+    found_ms = outage_ms(scenario, lambda: fault(owner))
+    if lab.backend.is_on(lab.machine(owner)):
+        lab.power_off(owner)
+    lab.power_on(owner, program=None)
+    boot(lab, owner)
+    return found_ms
+
+
+def main() -> None:
+    """Measure each kind of fault."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--runs", type=int, default=10)
+    options = parser.parse_args()
+    require("keepalived", ("keepalived",), "keepalived")
+    with machines(LAB) as scenario:
+        lab = scenario.lab
+        (lab.folder / SHARED_FOLDER / "settings").write_text(SETTINGS)
+        for node in NODES:
+            boot(lab, node)
+        faults: dict[str, Callable[[str], object]] = {
+            "planned move": lambda node: run(lab, node, "sh", "-c", "kill $(cat /run/keepalived.pid)"),
+            "crash of the web server": lambda node: backends.kill(group_processes(lab, lab.machine(node))),
+            "power loss, owner does not lead the store": lab.power_off,
+        }
+        for name, fault in faults.items():
+            report_runs(f"{name} [keepalived]", [measure(scenario, fault) for _ in range(options.runs)], "ms")
+
+
+if __name__ == "__main__":
+    main()

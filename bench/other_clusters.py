@@ -1,0 +1,77 @@
+"""Run another cluster program on the machines of a lab, so that its figures can be compared with those of Quorate."""
+
+from __future__ import annotations
+
+import contextlib
+import random
+import shutil
+import signal
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from figures import LEFT_OUT
+from quorate.lab import backends, outages
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.plan import default_folder
+from quorate.lab.probes.probing import probing
+from quorate.lab.scenario import TARGET, Scenario
+
+NODES: Final = ("node1", "node2", "node3")
+LIMIT_S: Final = 120.0
+
+
+def require(name: str, programs: Sequence[str], packages: str) -> None:
+    """End the benchmark with status 0 and without figures if one of these programs is not installed."""
+    if not all(shutil.which(program, path=backends.base_environment()["PATH"]) for program in programs):
+        print(f"{LEFT_OUT}{name} is not installed; install it with `sudo apt-get install {packages}`.")
+        sys.exit(0)
+
+
+@contextlib.contextmanager
+def machines(name: str) -> Iterator[Scenario]:
+    """Make a lab with three nodes on which Quorate does not run. Remove the lab at the end, also after a signal."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    folder = default_folder(name)
+    clear(folder)
+    try:
+        yield Scenario(Lab.make(name, len(NODES), "default", namespaces=True), lambda _: None)
+    finally:
+        clear(folder)
+
+
+def run(lab: Lab, machine: str, *words: str, limit_s: float = LIMIT_S) -> str:
+    """Run a command on a machine, and return its output. Raise RuntimeError if the command fails."""
+    done = backends.run(lab.backend, lab.machine(machine), words, limit_s=limit_s, capture=True)
+    if done.returncode:
+        raise RuntimeError(f"`{' '.join(words)}` failed on {machine}: {backends.error_text(done)}")
+    return done.stdout
+
+
+def start(lab: Lab, machine: str, *words: str) -> None:
+    """Start a program on a machine. Its output goes to the file `output` in the folder of the machine."""
+    backends.start(lab.backend, lab.machine(machine), words, lab.folder / machine / "output")
+
+
+def pause_at_random(interval_s: float) -> None:
+    """Wait for a random part of an interval, so that faults do not always come at the same time between two checks."""
+    time.sleep(random.uniform(0.0, interval_s))
+
+
+def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
+    """Call `act` while the prober runs. Return the longest time without an answer of the web server."""
+
+    def answers_again() -> bool:
+        probes = outages.read(scenario.record_path)
+        return probes[-1].ok and any(not one.ok or one.node != probes[0].node for one in probes)
+
+    scenario.record_path.unlink(missing_ok=True)
+    with probing(scenario.lab, TARGET, scenario.record_path):
+        time.sleep(0.3)
+        pause_at_random(1.0)
+        act()
+        scenario.until("the web server answers again", answers_again, LIMIT_S)
+        time.sleep(0.5)
+    return outages.longest_ms(outages.read(scenario.record_path))

@@ -1,0 +1,311 @@
+"""Measure Pacemaker with Corosync on three lab machines, for comparison with Quorate. Prints one line per figure.
+
+    sudo .venv/bin/python bench/pacemaker.py [--runs 10] [--seconds 20] [--writes 400] [--groups 500]
+
+Each figure has the name and the definition that it has in `cold_start.py`, `idle.py`, `writes.py`, `outages.py` or
+`many_groups.py`. In these names, the node that "leads the store" is Pacemaker's designated controller (DC).
+
+Corosync has two networks and a token time of 1 s. Pacemaker checks the web server every second, and fences a lost node.
+A new cluster waits 20 s for a DC (`dc-deadtime`). These things are easier for Pacemaker than for Quorate:
+
+- The fence agent reports success at once.
+- Pacemaker answers a change before the change is on a disk.
+- Each of the many groups is one Dummy resource, which starts no program and is not monitored.
+"""
+
+from __future__ import annotations
+
+import argparse
+import ctypes
+import itertools
+import sys
+import time
+import xml.etree.ElementTree as ET
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import idle
+import writes
+from figures import report, report_runs
+from other_clusters import LIMIT_S, NODES, machines, outage_ms, require, run, start
+from quorate.lab import backends
+from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_FOLDER, SHARED_POINT
+from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
+
+LAB: Final = "bench-pacemaker"
+GROUPS_LIMIT_S: Final = 600.0
+
+COROSYNC: Final = """
+totem {{
+    version: 2
+    cluster_name: bench
+    token: 1000
+    token_coefficient: 0
+    crypto_cipher: aes256
+    crypto_hash: sha256
+    keyfile: {shared}/key
+}}
+quorum {{
+    provider: corosync_votequorum
+}}
+system {{
+    sched_rr: no
+    move_to_root_cgroup: no
+}}
+nodelist {{
+{nodes}}}
+"""
+"""The settings of Corosync. It must stay in the control group of its machine, so it gets no real-time priority."""
+
+FENCE_AGENT: Final = """#!/bin/sh
+grep -q action=metadata || exit 0
+echo '<resource-agent name="fence_bench"><parameters/><actions><action name="off"/></actions></resource-agent>'
+"""
+
+SERVER_AGENT: Final = f"""#!/bin/sh
+file=/run/server.pid
+runs() {{ [ -f $file ] && read -r pid <$file && kill -0 "$pid"; }}
+case $1 in
+start) setsid {" ".join(WEB_SERVER)} {ADDRESS} {PORT} >/dev/null 2>&1 & echo $! >$file ;;
+stop) runs && kill -KILL "$pid"; rm -f $file ;;
+monitor) runs || exit 7 ;;
+meta-data) echo '<resource-agent name="server"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
+*) exit 3 ;;
+esac
+"""
+"""The resource agent of the web server. Debian's agent `anything` would add up to a second to each stop."""
+
+BOOT: Final = f"""
+mount -t tmpfs shm /dev/shm
+mount -t overlay -o lowerdir={SHARED_POINT}/fence:/usr/sbin overlay /usr/sbin
+mount -t overlay -o lowerdir={SHARED_POINT}/ocf:/usr/lib/ocf/resource.d overlay /usr/lib/ocf/resource.d
+rm -f /var/lib/pacemaker/cib/* /var/lib/corosync/*
+mkdir /run/resource-agents
+cp {SHARED_POINT}/corosync.conf /etc/corosync/
+corosync
+exec pacemakerd
+"""
+"""The commands that start a node. Only the machine sees these mounts and its changes in /etc and /var/lib."""
+
+CONFIGURATION: Final = f"""
+<configuration>
+  <crm_config><cluster_property_set id="options">
+    <nvpair id="fence-action" name="stonith-action" value="off"/>
+  </cluster_property_set></crm_config>
+  <rsc_defaults><meta_attributes id="defaults">
+    <nvpair id="stickiness" name="resource-stickiness" value="100"/>
+  </meta_attributes></rsc_defaults>
+  <resources>
+    <primitive id="fence" class="stonith" type="fence_bench"><instance_attributes id="fence-settings">
+      <nvpair id="fence-nodes" name="pcmk_host_list" value="{" ".join(NODES)}"/>
+    </instance_attributes></primitive>
+    <group id="{GROUP}">
+      <primitive id="address" class="ocf" provider="heartbeat" type="IPaddr2">
+        <instance_attributes id="address-settings">
+          <nvpair id="address-ip" name="ip" value="{ADDRESS}"/>
+          <nvpair id="address-prefix" name="cidr_netmask" value="24"/>
+        </instance_attributes>
+      </primitive>
+      <primitive id="server" class="ocf" provider="bench" type="server">
+        <operations><op id="server-monitor" name="monitor" interval="1s"/></operations>
+      </primitive>
+    </group>
+  </resources>
+</configuration>
+"""
+
+
+class Pacemaker:
+    """A Pacemaker cluster on the machines of a lab."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._scenario, self._lab = scenario, scenario.lab
+        self._shared = self._lab.folder / SHARED_FOLDER
+        nodes = ""
+        for machine in self._lab.plan.node_machines:
+            links = [f"ring{n}_addr: {network.address(machine.host)}" for n, network in enumerate(CLUSTER_NETWORKS)]
+            nodes += "\n".join(("node {", f"name: {machine.name}", f"nodeid: {machine.number}", *links, "}\n"))
+        (self._shared / "corosync.conf").write_text(COROSYNC.format(shared=SHARED_POINT, nodes=nodes))
+        for name, text in (("fence/fence_bench", FENCE_AGENT), ("ocf/bench/server", SERVER_AGENT)):
+            (self._shared / name).parent.mkdir(parents=True)
+            (self._shared / name).write_text(text)
+            (self._shared / name).chmod(0o755)
+        self._run("corosync-keygen", "--key-file", f"{SHARED_POINT}/key")
+
+    def form(self) -> None:
+        """Start three nodes, and report when all of them are online. Then start the web server."""
+        began_s = time.monotonic()
+        for node in NODES:
+            start(self._lab, node, "sh", "-ec", BOOT)
+        self._until_all_online()
+        took_s = time.monotonic() - began_s
+        report("from nothing to three nodes that can run groups [Pacemaker], median", took_s, "s", note="1 run")
+        self._add(CONFIGURATION)
+
+    def measure_idle(self, seconds: float) -> None:
+        """Report what the programs use on a node that is neither the DC nor the owner of a group."""
+        _, owner, node = self._nodes()
+        self._place(owner)
+        time.sleep(3.0)
+        pids = self._lab.backend.processes(self._lab.machine(node))
+        pids = [pid for pid in pids if Path(f"/proc/{pid}/comm").read_text().startswith(("corosync", "pacemaker"))]
+        report("node3 (idle) [Pacemaker]: processor time", idle.processor_percent(pids, seconds), "% of a core")
+        report("node3 (idle) [Pacemaker]: resident memory", sum(map(idle.resident_mb, pids)), "MB")
+
+    def measure_writes(self, count: int) -> None:
+        """Report how long a change of the group's description takes."""
+        median_ms = float(self._run(sys.executable, __file__, writes.ON_NODE, str(count)))
+        report("a change over one connection [Pacemaker], median", median_ms, "ms", note="answered before it is stored")
+        self._settle()
+
+    def measure_outages(self, runs: int) -> None:
+        """Report how long clients get no answer after each kind of fault, without the start of the web server."""
+        start_ms = self._scenario.server_start_ms()
+        faults: dict[str, Callable[[], float]] = {
+            "planned move": self._move,
+            "crash of the web server": self._crash,
+            "power loss, owner does not lead the store": partial(self._power_loss, is_dc=False),
+            "power loss, owner leads the store": partial(self._power_loss, is_dc=True),
+        }
+        for name, fault in faults.items():
+            report_runs(f"{name} [Pacemaker]", [fault() - start_ms for _ in range(runs)], "ms")
+
+    def measure_groups(self, count: int) -> None:
+        """Report how long many resources need to start, and to start again after the loss of a third of them."""
+        self._run("crm_attribute", "--name", "stop-all-resources", "--update", "true")
+        nodes, resources, places = self._nodes(), "", ""
+        for n in range(count):
+            resources += f'<primitive id="r{n}" class="ocf" provider="pacemaker" type="Dummy"/>'
+            places += f'<rsc_location id="place{n}" rsc="r{n}" node="{nodes[n % len(nodes)]}" score="50"/>'
+        self._add(
+            f"<configuration><resources>{resources}</resources><constraints>{places}</constraints></configuration>"
+        )
+
+        began_s = time.monotonic()
+        self._run("crm_attribute", "--name", "stop-all-resources", "--delete")
+        self._until_dummies_run(count, nodes)
+        report(f"{count} groups: all started [Pacemaker]", time.monotonic() - began_s, "s")
+        self._settle()
+
+        lost, began_s = self._dummies(nodes[1]), time.monotonic()
+        self._lab.power_off(nodes.pop(1))
+        self._until_dummies_run(count, nodes)
+        name = f"{lost} of {count} groups lose their node [Pacemaker]: all taken over"
+        report(name, time.monotonic() - began_s, "s")
+
+    # ---------------------------------------------------------------- faults
+
+    def _move(self) -> float:
+        _, first, second = self._nodes()
+        self._place(first)
+        return outage_ms(self._scenario, lambda: self._request_move(second))
+
+    def _crash(self) -> float:
+        owner = self._nodes()[1]
+        self._place(owner)
+        server = self._scenario.server_pid(self._lab.machine(owner))
+        return outage_ms(self._scenario, lambda: backends.kill([server]))
+
+    def _power_loss(self, *, is_dc: bool) -> float:
+        owner = self._nodes()[0 if is_dc else 1]
+        self._place(owner)
+        found_ms = outage_ms(self._scenario, lambda: self._lab.power_off(owner))
+        self._lab.power_on(owner, program=None)
+        start(self._lab, owner, "sh", "-ec", BOOT)
+        self._until_all_online()
+        self._settle()
+        return found_ms
+
+    # ---------------------------------------------------------------- commands
+
+    def _run(self, *words: str) -> str:
+        return run(self._lab, NODES[0], *words, limit_s=GROUPS_LIMIT_S)
+
+    def _add(self, configuration: str) -> None:
+        """Add objects to the configuration, and wait until Pacemaker has nothing left to do."""
+        (self._shared / "added.xml").write_text(configuration)
+        self._run("cibadmin", "--modify", "--scope", "configuration", "--xml-file", f"{SHARED_POINT}/added.xml")
+        self._settle()
+
+    def _settle(self) -> None:
+        """Wait until Pacemaker has nothing left to do."""
+        self._run("crm_resource", "--wait")
+
+    def _request_move(self, node: str) -> None:
+        self._run("crm_resource", "--resource", GROUP, "--move", "--node", node)
+
+    def _place(self, node: str) -> None:
+        """Move the group to this node if it is elsewhere, and remove the constraint that a move leaves."""
+        if node not in self._run("crm_resource", "--resource", GROUP, "--locate"):
+            self._request_move(node)
+            self._settle()
+        self._run("crm_resource", "--resource", GROUP, "--clear")
+        time.sleep(0.7)
+
+    def _nodes(self) -> list[str]:
+        """Return the nodes that are online, the DC first. Return no nodes if Pacemaker does not answer yet."""
+        try:
+            status = ET.fromstring(self._run("crm_mon", "--output-as", "xml"))
+        except RuntimeError:
+            return []
+        online = sorted(status.iterfind("nodes/node[@online='true']"), key=lambda node: node.get("is_dc") != "true")
+        return [node.attrib["name"] for node in online if node.get("pending") == "false"]
+
+    def _until_all_online(self) -> None:
+        self._scenario.until("three nodes are online", lambda: len(self._nodes()) == len(NODES), LIMIT_S)
+
+    def _dummies(self, node: str) -> int:
+        """Return how many Dummy resources run on a node. To count their files disturbs Pacemaker less than to ask."""
+        first_process = self._lab.backend.execution_target(self._lab.machine(node)).first_process
+        return len(list(Path(f"/proc/{first_process}/root/run").glob("Dummy-*.state")))
+
+    def _until_dummies_run(self, count: int, nodes: list[str]) -> None:
+        self._scenario.until("all resources run", lambda: sum(map(self._dummies, nodes)) == count, GROUPS_LIMIT_S)
+
+
+def write_on_node(count: int) -> None:
+    """Print the median time of a change in milliseconds. Only Pacemaker's library can keep a connection open."""
+    library = ctypes.CDLL("libcib.so.27")
+    library.cib_new.restype = library.string2xml.restype = ctypes.c_void_p
+    for_commands, wait_for_answer = 0, 1 << 12  # cib_command and cib_sync_call
+    connection = ctypes.c_void_p(library.cib_new())
+    assert library.cib_native_signon(connection, b"bench", for_commands) == 0
+
+    numbers = itertools.count()
+
+    def change() -> None:
+        number = next(numbers)
+        group = ctypes.c_void_p(library.string2xml(f'<group id="{GROUP}" description="change {number}"/>'.encode()))
+        code = library.cib_internal_op(
+            connection, b"cib_modify", None, b"resources", group, None, wait_for_answer, None
+        )
+        assert code == 0, code
+
+    print(*writes.medians_ms([change], count))
+
+
+def main() -> None:
+    """Run all measurements on one cluster."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--seconds", type=float, default=20.0)
+    parser.add_argument("--writes", type=int, default=400)
+    parser.add_argument("--groups", type=int, default=500)
+    options = parser.parse_args()
+    require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")
+    with machines(LAB) as scenario:
+        cluster = Pacemaker(scenario)
+        cluster.form()
+        cluster.measure_idle(options.seconds)
+        cluster.measure_writes(options.writes)
+        cluster.measure_outages(options.runs)
+        cluster.measure_groups(options.groups)
+
+
+if __name__ == "__main__":
+    if sys.argv[1:2] == [writes.ON_NODE]:
+        write_on_node(int(sys.argv[2]))
+    else:
+        main()
