@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
 from in_memory.node_in_memory import NodeInMemory, faces_world
-from in_memory.task_context import GivenContext, logged
+from in_memory.task_context import REPORT, GivenContext, logged
 from servers.etcd_members import running_members
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
+from quorate.control.execution.executor import wait_for_replica
 from quorate.control.queries.status import cluster_status
+from quorate.core.authority.messages import Peer
 from quorate.model.records import Put
 from quorate.node.etcd.member_age import MemberAge
-from quorate.node.etcd.member_health import COMPARE_SOON_S, MemberHealthTask
+from quorate.node.etcd.member_health import COMPARE_SOON_S, QUIET_INTERVAL_S, MemberHealthTask
 from quorate.node.etcd.port_check import PortCheck
+from quorate.wire.lease_page import boot_time_s
 
 pytestmark = pytest.mark.etcd
 
@@ -96,3 +100,32 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
     fact = world.view.store_member_fact(1)
     assert fact is not None
     assert not fact.fails, "as it was told last"
+
+
+async def test_working_member_is_asked_less_often_while_nothing_changes(world: NodeInMemory, tmp_path: Path) -> None:
+    with running_members(tmp_path, ["one"]) as members:
+        (own,) = members.client_urls("one")
+        async with EtcdClient([own]) as etcd_client:
+            clock = [0.0]
+            context = GivenContext(world.view, world.store, etcd_client=etcd_client, root=tmp_path)
+            context.urls, context.processes, context.report = {1: own}, {"etcd": os.getpid()}, REPORT
+            context.file_paths.store.mkdir(parents=True)
+            age = MemberAge(context, no_copy, listed)
+            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: False, lambda: clock[0])
+
+            async def is_asked() -> bool:
+                """Check once. Each answer of the member, except the first one, causes a message to the sentinel."""
+                context.sent.clear()
+                context.replica_updated_at = boot_time_s() + 3600.0  # the watch works, however slow this test is
+                await watch.check()
+                return bool(context.sent)
+
+            await fill(own, b"")
+            assert [await is_asked() for _ in range(3)] == [False, True, False]
+            clock[0] += QUIET_INTERVAL_S
+            assert [await is_asked() for _ in range(2)] == [True, False]
+            revision = (await world.store.commit([], [Put("unused", b"")])).position.revision
+            await wait_for_replica(world, revision)
+            assert [await is_asked() for _ in range(3)] == [True, True, False], "the others learn the new position"
+            context.report = dataclasses.replace(REPORT, silent=(Peer(3, "3.a"),))
+            assert await is_asked()

@@ -6,8 +6,10 @@ import asyncio
 import os
 from pathlib import Path
 
+import pytest
+
 from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
-from quorate.node.log_size import keep_logs_short
+from quorate.node.log_size import CHECK_INTERVAL_S, QUIET_INTERVAL_S, keep_logs_short
 
 
 def test_log_is_emptied_while_a_process_writes_to_it_and_its_text_is_kept(tmp_path: Path) -> None:
@@ -43,3 +45,18 @@ async def test_every_log_of_a_node_is_emptied_when_it_is_too_long(tmp_path: Path
         while any(path.stat().st_size for path in logs):  # noqa: ASYNC110 - a file reports no changes
             await asyncio.sleep(0.01)
     keeping.cancel()
+
+
+async def test_logs_are_checked_less_often_while_none_of_them_grows(tmp_path: Path) -> None:
+    path, pauses = tmp_path / "service.log", list[float]()
+
+    async def rest(pause_s: float) -> None:
+        pauses.append(pause_s)
+        if len(pauses) in {1, 3}:
+            path.write_bytes(b"line" * len(pauses))
+        if len(pauses) == 5:
+            raise asyncio.CancelledError
+
+    with pytest.raises(asyncio.CancelledError):
+        await keep_logs_short(tmp_path, rest)
+    assert pauses == [CHECK_INTERVAL_S, CHECK_INTERVAL_S, QUIET_INTERVAL_S, CHECK_INTERVAL_S, QUIET_INTERVAL_S]

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import queue
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,7 +14,7 @@ import pytest
 
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.watchdog_thread import SLEEP_LIMIT_S, WatchdogThread
-from quorate.wire.lease_page import LeaseReader, LeaseWriter
+from quorate.wire.lease_page import LeaseReader, LeaseWriter, boot_time_s
 
 NOW_S = 1000.0
 LONG_S = NOW_S + 60.0
@@ -73,3 +74,19 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
     assert watched.check(LONG_S + 1.0) == []
     watched.page.write(1, 0.0)
     assert watched.check(LONG_S + 1.0) == [{"s"}], "a second end is told as the first was"
+
+
+def test_sleeping_thread_watches_the_lease_as_soon_as_a_resource_starts(watched: Watched) -> None:
+    checks = queue.SimpleQueue[float]()
+    watched.page.write(1, boot_time_s() + 3600.0)
+    watched.keeper.idle_sleep_s = 3600.0
+    watched.keeper.periodic_calls.append(lambda now_s, _: checks.put(now_s))
+    watched.keeper.start()
+    try:
+        checks.get(timeout=30)
+        watched.keeper.add_resource("r")
+        for _ in range(3):
+            checks.get(timeout=30)
+    finally:
+        watched.keeper.remove_resource("r")
+        watched.keeper.stop()

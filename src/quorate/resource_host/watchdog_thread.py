@@ -76,6 +76,7 @@ class WatchdogThread:
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
         self._ping_answered_s = boot_time_s()
+        self.idle_sleep_s = IDLE_SLEEP_S
         self._stops = False
         self._woken = threading.Event()
         self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)
@@ -117,7 +118,7 @@ class WatchdogThread:
                 periodic_call(now_s, self._lease_was_valid)
             if self._started_under:
                 time.sleep(sleep_s)  # needs less processor time than a wait for an event
-            elif self._woken.wait(IDLE_SLEEP_S):
+            elif self._woken.wait(self.idle_sleep_s):
                 self._woken.clear()
 
     def check_lease(self, now_s: float) -> float:

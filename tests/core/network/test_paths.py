@@ -117,3 +117,13 @@ def test_removed_paths_are_forgotten_and_heartbeats_over_unknown_paths_are_ignor
     paths.learn({2: ("a",)}, 1.0)
     assert [(s.node, s.network) for s in paths.states(1.0)] == [(2, "a")]
     assert not paths.heard(9, "z", 1, 1, 1.0)
+
+
+def test_paths_need_no_check_only_while_no_heartbeat_is_late_on_any_path() -> None:
+    paths = made()
+    for node, network in ((2, "a"), (2, "b")):
+        paths.heard(node, network, 7, 1, 5.0)
+    assert not paths.all_work(5.0), "node 3 was never heard"
+    paths.heard(3, "a", 7, 1, 5.1)
+    assert paths.all_work(5.0 + BEAT)
+    assert not paths.all_work(5.0 + S / 2 + 0.001), "from now on, a route can move to another network"

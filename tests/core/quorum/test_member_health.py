@@ -34,6 +34,13 @@ def test_disk_is_reported_as_slow_after_two_slow_measurements_in_a_row() -> None
     assert health.slow_ms == 0, "it was started anew in between"
 
 
+def test_slow_disk_is_found_although_an_idle_cluster_writes_seldom() -> None:
+    health = MemberHealth()
+    for writes in range(0, 13, 2):
+        health.measured(0.3 * writes, writes)
+    assert health.slow_ms == 300
+
+
 def test_log_line_that_names_the_cause_of_a_member_failure_is_found() -> None:
     fatal = '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch","stacktrace":"..."}'
     assert line_with_cause(["start", fatal, "goroutine 1 [running]", ""]) == "discovery failed: walpb: crc mismatch"

@@ -72,6 +72,13 @@ def test_child_process_starts_at_once_and_its_output_goes_to_its_log(family: Fam
     assert family.ended == [("talker", 0)]
 
 
+@pytest.mark.parametrize(("name", "slack_ns"), [("etcd", "1000000"), ("host-shared", "50000")])
+def test_only_the_database_gets_a_long_timer_slack(family: Family, tmp_path: Path, name: str, slack_ns: str) -> None:
+    family.keep(name, ("/bin/cat", "/proc/self/timerslack_ns"))
+    family.wait_ended(1)
+    assert (tmp_path / "log" / f"{name}.log").read_text().strip() == slack_ns
+
+
 def test_repeated_request_to_run_a_child_process_changes_nothing(family: Family) -> None:
     family.keep("one", SLEEPS)
     running = family.children.running()

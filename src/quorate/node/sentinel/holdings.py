@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import functools
 import json
 import os
 import select
@@ -139,14 +140,17 @@ class Holdings:
         self._is_outdated = self._waits
         if self._waits:
             return
-        items = [
-            {"holding": holding_to_json(holding), "host": host, "resource_id": self.resources.get(holding, "")}
-            for holding, host in self.held.items()
-        ]
-        data = {"boot_id": self._boot_id, "incarnation": self.incarnation, "held": items}
+        items = ",".join([_entry(one, host, self.resources.get(one, "")) for one, host in self.held.items()])
+        head = json.dumps({"boot_id": self._boot_id, "incarnation": self.incarnation})
         temporary = self._path.with_name(self._path.name + ".new")
-        temporary.write_text(json.dumps(data))
+        temporary.write_text(f'{head[:-1]},"held":[{items}]}}')
         temporary.replace(self._path)  # no fsync: the file must survive processes, not the machine
+
+
+@functools.lru_cache(maxsize=2048)
+def _entry(holding: Holding, host: str, resource: str) -> str:
+    """Return one entry of the list as JSON. The whole list is written at each start of a program."""
+    return json.dumps({"holding": holding_to_json(holding), "host": host, "resource_id": resource})
 
 
 def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
