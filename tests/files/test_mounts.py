@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.files.mounts import Mount, mount_of, mounts_are_shared, mounts_of_device
+from quorate.files.mounts import Mount, is_mounted_anywhere, mount_of, mounts_are_shared, mounts_of_device
 
 
 def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Path) -> None:
@@ -45,3 +45,28 @@ def test_folder_with_an_unusual_name_does_not_hide_other_mounts(tmp_path: Path, 
     )
     assert mount_of(Path("/srv"), info).type == "ext4"
     assert mounts_are_shared(info)
+
+
+SHARE = "30 21 0:40 / /srv rw - nfs4 server:/data rw\n"
+
+
+def process_with(folder: Path, mountinfo: str, root: str) -> None:
+    """Make the folder of a process in /proc. All such processes have one namespace, and roots with one name."""
+    (folder / "ns").mkdir(parents=True)
+    (folder / "ns/mnt").symlink_to("/proc/self/ns/mnt")
+    (folder / "mountinfo").write_text(mountinfo)
+    (folder / "same name").symlink_to(root)
+    (folder / "root").symlink_to("same name")
+
+
+@pytest.mark.parametrize("user", ["1", "2"])
+def test_thread_of_the_kernel_does_not_hide_the_mounts_of_other_processes(tmp_path: Path, user: str) -> None:
+    for name in ("1", "2"):
+        process_with(tmp_path / name, *((SHARE, "/") if name == user else ("", "/proc")))
+    assert is_mounted_anywhere("server:/data", tmp_path)
+    assert not is_mounted_anywhere("server:/other", tmp_path)
+
+
+def test_mounts_of_a_process_count_although_its_root_cannot_be_read(tmp_path: Path) -> None:
+    process_with(tmp_path / "1", SHARE, "/nowhere")
+    assert is_mounted_anywhere("server:/data", tmp_path)

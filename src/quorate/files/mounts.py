@@ -76,15 +76,32 @@ def is_mounted_anywhere(source: str, processes: Path = Path("/proc")) -> bool:
 
     Other mount namespaces, for example those of containers, can keep a mount that this process does not see any more.
     """
-    read = set[tuple[int, str]]()
+    read = set[tuple[int, str, str]]()
     for process in processes.iterdir():
-        if process.name.isdigit():
+        if process.name.isdigit() and (view := _view_of(process)) not in read:
             with contextlib.suppress(OSError):  # the process has ended meanwhile
-                view = (process / "ns/mnt").stat().st_ino, str((process / "root").readlink())
-                if view not in read and mounts_of_source(source, process / "mountinfo"):
+                if mounts_of_source(source, process / "mountinfo"):
                     return True
-                read.add(view)
+                if view is not None:
+                    read.add(view)
     return False
+
+
+def _view_of(process: Path) -> tuple[int, str, str] | None:
+    """Return a value that is equal only for processes that see the same mounts. Return None if the kernel refuses.
+
+    The name of the root folder is not enough: threads of the kernel also have the root "/", but on another mount.
+    """
+    try:
+        root = os.open(process / "root", os.O_PATH | os.O_CLOEXEC)  # O_PATH does not ask a file server
+        try:
+            lines = Path(f"/proc/self/fdinfo/{root}").read_text().splitlines()
+        finally:
+            os.close(root)
+        mount = next(line for line in lines if line.startswith("mnt_id:"))
+        return (process / "ns/mnt").stat().st_ino, mount, str((process / "root").readlink())
+    except OSError:
+        return None
 
 
 def mounts_are_shared(mountinfo: Path = MOUNTS) -> bool:
