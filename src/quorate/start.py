@@ -85,6 +85,8 @@ def _ask(path: str, accepted: str) -> str:
     complete = f"content-length: {len(body)}" in headers
     if not status.startswith("http/1.1 200 ") or not complete or not any(line.startswith(kind) for line in headers):
         raise ValueError(status)
+    if any(line.startswith("quorate-outdated-s:") for line in headers):
+        raise ValueError(status)  # the ordinary command line warns of outdated states
     return body.decode()
 
 

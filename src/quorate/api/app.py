@@ -46,6 +46,7 @@ from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.read_context import not_formed
 from quorate.control.execution.wait import node_restarted, node_stopped, wait_for, wait_until_silent
 from quorate.control.queries.forecast import preview_of
+from quorate.control.queries.stale_data import SILENT_S
 from quorate.model.base import Value, decode, encode, encode_all_fields, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
@@ -155,14 +156,19 @@ def _make_endpoint(
             answer = await _preview_answer(context, route, previewed)
         context.note("trace", "request", method=request.method, path=request.url.path, author=call.author)
         if text_width is not None:
-            return PlainTextResponse(await text_of(answer, text_width), headers=_NOT_STORED)
+            return _mark_outdated(context, PlainTextResponse(await text_of(answer, text_width), headers=_NOT_STORED))
         pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed
-        return _json_response(
-            await asyncio.to_thread(encode_all_fields, answer) if large else encode_all_fields(answer),
-            202 if pending else 200,
-        )
+        content = await asyncio.to_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
+        return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
     return endpoint
+
+
+def _mark_outdated(context: EventContext, response: Response) -> Response:
+    """Add a header with the age of the node's data, if the database does not answer this node."""
+    if (age_s := context.replica_age_s()) >= SILENT_S:
+        response.headers["quorate-outdated-s"] = f"{age_s:.0f}"
+    return response
 
 
 @contextlib.asynccontextmanager

@@ -16,6 +16,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import as_of
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
+from quorate.control.queries.stale_data import why_outdated
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -43,6 +44,7 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
         role=role.name.lower(),
         node=node_name(call.context.view, call.context.node),
         as_of=as_of(call.context),
+        outdated=why_outdated(call.context),
         certificate_expires_s=known.record.expires_s if known is not None else 0,
         certificate_renews=known is not None and known.record.is_renewable,
         endpoints=users.endpoints(call.context.view),

@@ -48,6 +48,8 @@ class Session:
     """The longest wait until a change has taken effect. None means not to wait."""
     patience_s: float = 0.0
     """For how many seconds a request is repeated if a node that has answered before does not answer any more."""
+    warns_if_outdated: bool = False
+    """If true, print a warning if the database does not answer the node, because the node then shows old states."""
     _cluster: Cluster | None = field(default=None, init=False)
 
     @property
@@ -61,8 +63,16 @@ class Session:
 
             if local_socket(self.endpoint) is not None:
                 wait_for_service(FilePaths.from_environment())
-            self._cluster = Cluster(find_endpoints(self.endpoint), patience_s=self.patience_s)
+            self._cluster = Cluster(find_endpoints(self.endpoint), patience_s=self.patience_s, on_outdated=self._warn)
         return self._cluster
+
+    def _warn(self, outdated: Problem) -> None:
+        from quorate.model.base import replace
+        from quorate.model.problems import Severity
+
+        if self.warns_if_outdated:
+            self.warns_if_outdated = False
+            print_problem(replace(outdated, severity=Severity.WARNING))
 
     def fetch(self, answer: type[V], *path: str, query: dict[str, str] | None = None) -> V:
         """Return an answer of the cluster. `path` is the path of the route after `/v1`."""
@@ -224,7 +234,7 @@ def reads(function: Callable[Concatenate[Session, P], None]) -> Callable[..., No
 
     @functools.wraps(function)
     def command(as_json: bool, endpoint: str, *args: P.args, **kwargs: P.kwargs) -> None:
-        session = Session(as_json=as_json, endpoint=endpoint)
+        session = Session(as_json=as_json, endpoint=endpoint, warns_if_outdated=True)
         _run(session, lambda: function(session, *args, **kwargs))
 
     return _JSON(_ENDPOINT(command))
@@ -248,6 +258,7 @@ def changes(function: Callable[Concatenate[Session, P], None]) -> Callable[..., 
         session = Session(
             as_json=as_json, endpoint=endpoint, reason=reason, preview=preview, timeout_s=timeout_s, wait_s=wait_s
         )
+        session.warns_if_outdated = preview  # a real change fails without the database, and says so
         _run(session, lambda: function(session, *args, **kwargs))
 
     return _PREVIEW(_JSON(_ENDPOINT(_REASON(_WAIT(_TIMEOUT(command))))))

@@ -15,6 +15,7 @@ from quorate.client.async_cluster import WAIT_S, AsyncChange, AsyncCluster
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
 from quorate.client.links import BlockingLink
+from quorate.model.problems import Problem
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
 from quorate.schema.previews import Preview
@@ -86,11 +87,21 @@ class Cluster:
     Every method can raise Refused or CallFailed, whose subclasses say what is known about the request.
     """
 
-    def __init__(self, endpoints: Iterable[Endpoint], *, patience_s: float = 0.0) -> None:
-        """Prepare the connection, but send nothing yet. `open_cluster` describes `patience_s`."""
+    def __init__(
+        self,
+        endpoints: Iterable[Endpoint],
+        *,
+        patience_s: float = 0.0,
+        on_outdated: Callable[[Problem], None] | None = None,
+    ) -> None:
+        """Prepare the connection, but send nothing yet. `open_cluster` describes `patience_s`.
+
+        `on_outdated` gets the reason if a new connection leads to a node whose answers are outdated.
+        """
+        self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)
         self._patience_s = patience_s
-        self._connection = Connection(self._endpoints, BlockingLink, patience_s)
+        self._connection = Connection(self._endpoints, BlockingLink, patience_s, on_outdated)
         self._cluster = AsyncCluster(self._connection)
 
     def __enter__(self) -> Self:
@@ -105,7 +116,7 @@ class Cluster:
     async def __aenter__(self) -> AsyncCluster:
         from quorate.client.async_link import AsyncLink
 
-        self._connection = Connection(self._endpoints, AsyncLink, self._patience_s)
+        self._connection = Connection(self._endpoints, AsyncLink, self._patience_s, self._on_outdated)
         await self._connection.open()
         return AsyncCluster(self._connection)
 

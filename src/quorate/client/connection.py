@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import AsyncGenerator, Collection, Iterable, Mapping
+from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing, asynccontextmanager
 from typing import Final, TypeVar
 
@@ -21,7 +21,7 @@ from quorate.client.links import Link, LinkLost, Request
 from quorate.client.renewal import renew_profile
 from quorate.model.base import Damaged, MutableState, Value, decode, encode, field
 from quorate.model.change_id import RANDOM_BYTES, make_change_id
-from quorate.model.problems import error
+from quorate.model.problems import Problem, error
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
 
@@ -102,11 +102,19 @@ class _Attempts(MutableState):
 class Connection:
     """Sends requests to a cluster, through any of its nodes."""
 
-    def __init__(self, endpoints: Iterable[Endpoint], link_type: type[Link], patience_s: float) -> None:
+    def __init__(
+        self,
+        endpoints: Iterable[Endpoint],
+        link_type: type[Link],
+        patience_s: float,
+        on_outdated: Callable[[Problem], None] | None = None,
+    ) -> None:
         """Prepare the connection, but send nothing yet.
 
         If no node answers, although one has answered before, requests are repeated for `patience_s` seconds.
+        `on_outdated` gets the reason if a new connection leads to a node whose answers are outdated.
         """
+        self._on_outdated = on_outdated
         self._endpoints = list(endpoints)
         self._link_type = link_type
         self._patience_s = patience_s
@@ -273,6 +281,8 @@ class Connection:
                 me = _who_am_i(answer, endpoint)
                 if me.node not in names:
                     await self._learn(endpoint, me, link)
+                    if me.outdated is not None and self._on_outdated is not None:
+                        self._on_outdated(me.outdated)
                     return _Node(link, endpoint, me.node, me.time_s)
             except LinkLost as loss:
                 why, cause = f"{endpoint.words}: {loss}", loss

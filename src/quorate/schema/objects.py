@@ -385,6 +385,8 @@ class WhoAmI(Value, frozen=True, kw_only=True):
     node: str
     as_of: AsOf | None = None
     """The state of the database that the answering node knows. Views with the same revision have the same content."""
+    outdated: Problem | None = None
+    """Says why all answers of this node are outdated. None if the database answers the node."""
     certificate_expires_s: int = 0
     """The time when the caller's certificate expires, in seconds since 1970.
 

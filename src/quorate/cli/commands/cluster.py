@@ -175,6 +175,7 @@ def status(session: Session) -> None:
     """
     from quorate.schema.objects import ClusterStatus
 
+    session.warns_if_outdated = False  # the status lists this problem itself
     session.show(session.fetch(ClusterStatus, "cluster"))
 
 

@@ -28,6 +28,7 @@ def show(session: Session) -> None:
     """
     from quorate.schema.quorum import QuorumView
 
+    session.warns_if_outdated = False  # the answer describes this problem itself
     session.show(session.fetch(QuorumView, "quorum"))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from quorate.control.execution.read_context import ReadContext
 from quorate.core.authority.messages import Report
 from quorate.core.quorum.outlook import QUORUM_RESOURCE
 from quorate.core.quorum.votes import has_majority
@@ -22,6 +23,13 @@ SILENT_CODES: Final = frozenset(
     {"database_silent", "database_silent_and_lease_over", "database_unread", "database_unread_and_no_lease"}
 )
 """The codes of all problems that `silence_problem` can return."""
+
+
+def why_outdated(context: ReadContext) -> Problem | None:
+    """Return the problem that makes all answers of this node outdated; None if the database answers the node."""
+    if context.replica_age_s() < SILENT_S or context.view.cluster is None:
+        return None  # a node without data refuses queries, and the refusal has this problem
+    return next((problem for problem in context.store_problems() if problem.code in SILENT_CODES), None)
 
 
 def remedy_for_silence(
