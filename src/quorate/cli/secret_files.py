@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from quorate.cli import questions
 from quorate.cli.session import parse_pairs, refuse_options
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ def join_token(value: str | None, path: str | None) -> str:
 
         raise Refused([error("token_not_given_once")])
     if value == "-" and sys.stdin.isatty():
-        return str(click.prompt("Token", hide_input=True, err=True))
+        return questions.ask("Token", "--token-file", is_secret=True)
     return value if value not in {None, "-"} else read_secret("token", path or "-")[0]
 
 
@@ -98,7 +99,7 @@ def key_of_backup(path: str | None, form: PassPhraseForm, *, ask: bool, new: boo
         refuse_options("with --pass-phrase-file", "ask")
         value = read_secret("--pass-phrase-file", path)[0]
     elif ask:
-        value = click.prompt("Pass phrase", hide_input=True, confirmation_prompt=new, err=True)
+        value = questions.ask("Pass phrase", "--pass-phrase-file", is_secret=True, twice=new)
     else:
         return ""
     try:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from quorate.cli.questions import ask
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
 from quorate.cli.terminal import say
@@ -149,7 +150,7 @@ def password(session: Session, name: str, role: str, password_file: str | None) 
     given = (
         read_secret("--password-file", path)[0]
         if path is not None
-        else str(click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True))
+        else ask("Password", "--password-file", is_secret=True, twice=True)
     )
     body = PasswordRequest(password=given, role=role)
     session.finish(session.change("PUT", "users", name, "password", body=body), "has a new password")

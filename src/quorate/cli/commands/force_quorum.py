@@ -9,6 +9,7 @@ import os
 
 import click
 
+from quorate.cli.questions import ask
 from quorate.cli.session import Session, local, not_empty, print_problem
 from quorate.cli.terminal import say
 from quorate.model.messages.message import with_kind
@@ -72,7 +73,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
         print_problem(warning("voters_declared_lost", node=plan.own.name, cluster=name, voters=lost))
         if plan.light_lost:
             print_problem(warning("light_witness_record_stays"))
-        confirmed = click.prompt("Type the name of the cluster to continue", default="", show_default=False, err=True)
+        confirmed = ask("Type the name of the cluster to continue", f"--cluster {name}")
     if confirmed != name:
         raise Refused([error("cluster_name_differs", given=quoted(confirmed), cluster=name)])
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"

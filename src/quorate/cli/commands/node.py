@@ -8,10 +8,10 @@ from quorate.cli.commands.maintenance import of_node
 from quorate.cli.commands.this_machine import cleanup, join, renew_certificate, run, state
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
+from quorate.cli.questions import ask
 from quorate.cli.session import SERVICE_RESTART_S, Session, changes, not_empty, reads
 from quorate.cli.stop_result import finish_after, node_ended, node_restarted
 from quorate.model.messages.message import with_kind
-from quorate.model.shown_text import printable_text
 
 
 @click.group(cls=Noun)
@@ -302,11 +302,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
     found = session.fetch(NodeView, "nodes", name)
     known = yes or session.preview
-    again = (
-        found.name
-        if known
-        else click.prompt(printable_text(f"If {with_kind(found.name)} is certainly off, type its name"), err=True)
-    )
+    again = found.name if known else ask(f"If {with_kind(found.name)} is certainly off, type its name", "--yes")
     changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmOffRequest(name=again))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
 

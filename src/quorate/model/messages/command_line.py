@@ -58,6 +58,11 @@ PROBLEMS: Final[Messages] = {
         cause="The command needs a confirmation, because the resources are deleted, too.",
         remedy="to delete the group, add --yes",
     ),
+    "question_not_answered": Message(
+        "the command got no answer to its question, so it has changed nothing",
+        cause="The input has ended without an answer. A script, or `ssh` with a command, usually has no terminal.",
+        remedy="run the command in a terminal, or use {option:--yes}",
+    ),
     "light_witness_record_stays": Message(
         "the light witness is declared lost, so its record does not change",
         cause="With the old record, a lost node that starts again may go on alone.",
