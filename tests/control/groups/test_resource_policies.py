@@ -400,3 +400,10 @@ async def test_second_resource_with_the_same_address_gets_a_warning(world: NodeI
     assert (found.code, found.where) == ("value_in_use", "properties.address")
     other = {"address": "192.0.2.8"}
     assert "value_in_use" not in {one.code for one in (await change(world, "second", properties=other)).warnings}
+
+
+async def test_properties_of_replicas_get_a_warning_if_the_type_has_no_replicas(world: NodeInMemory) -> None:
+    made = await make(world, "app", {"standbys": 1})
+    assert [(one.code, one.where) for one in made.warnings] == [("type_without_replicas", "common.standbys")]
+    changed = await change(world, "app", common={"acceptable_loss": "any", "standbys": None})
+    assert [(one.code, one.where) for one in changed.warnings] == [("type_without_replicas", "common.acceptable_loss")]

@@ -49,6 +49,9 @@ from quorate.schema.resources import NewResource, ResourceChange
 _PERIODS: Final[dict[str, PropertyValue]] = {
     d.name: d.default for d in RESOURCE_PROPERTIES if d.name in {"restart_period_ms", "retry_period_on_failure_ms"}
 }
+_REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
+    d.name: d.default for d in RESOURCE_PROPERTIES if d.name in {"standbys", "acceptable_loss"}
+}
 
 
 def objections_of_type(
@@ -102,6 +105,7 @@ def create_resource(
     problems += faults or _retry_problems(_PERIODS | values)
     problems += _action_problems(manifest, values) if manifest is not None else []
     problems += _loss_problems(manifest, values.get("acceptable_loss", "none")) if manifest is not None else []
+    problems += _replica_warnings(manifest, values) if manifest is not None else []
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners")
     expression: Expression = ()
     after: tuple[str, ...] = ()
@@ -166,7 +170,7 @@ def change_resource(
     problems += faults or _retry_problems({name: getattr(spec, name) for name in _PERIODS} | values)
     problems += _action_problems(manifest, values) if manifest is not None else []
     loss = values.get("acceptable_loss", spec.acceptable_loss)
-    problems += _loss_problems(manifest, loss) if manifest is not None else []
+    problems += [*_loss_problems(manifest, loss), *_replica_warnings(manifest, values)] if manifest is not None else []
     expression = spec.depends_on
     if request.depends_on is not None:
         expression = read_dependency(view, request.depends_on, spec.group, spec.id, spec.name, problems)
@@ -345,6 +349,15 @@ def _loss_problems(manifest: Manifest, acceptable_loss: PropertyValue) -> list[P
     if manifest.keeps_acknowledged_changes or acceptable_loss == "any":
         return []
     return [error("loss_not_allowed", where="common.acceptable_loss", type=manifest.display_name)]
+
+
+def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
+    """Return a warning for each property of replicas that is set, although the resource type has no replicas."""
+    return [
+        warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.display_name)
+        for name, default in _REPLICA_DEFAULTS.items()
+        if not manifest.is_replicated and values.get(name, default) != default
+    ]
 
 
 def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple[int, ...]) -> list[Problem]:

@@ -212,6 +212,11 @@ PROBLEMS: Final[Messages] = {
         "this type cannot promise that.",
         remedy="if that is acceptable, set acceptable_loss to any",
     ),
+    "type_without_replicas": Message(
+        "{type} has no replicas, so `{property}` has no effect",
+        cause="The value was stored. But only types with a replica on several nodes use it, for example PostgreSQL.",
+        remedy="set the property on the resource that has replicas, or leave the property out",
+    ),
     "second_replicated_resource": Message(
         "the group already has resource {resource}, which has replicas on other nodes",
         cause="The best owner of a group is the node whose replica has every change. For two such resources, these can "
