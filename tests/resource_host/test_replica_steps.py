@@ -9,9 +9,11 @@ from typing import ClassVar
 
 from in_memory.quiet_host import QuietHost
 
+from quorate.model.base import encode
 from quorate.model.resources.resource_type import Manifest
 from quorate.resource_host import phases
 from quorate.resource_host.instance import Instance
+from quorate.resource_host.replica import Remembered
 from quorate.sdk.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.wire.host_channel import Open, ReplicaStep
@@ -117,4 +119,29 @@ async def test_sealed_replica_is_ended_with_the_lease(tmp_path: Path) -> None:
         await host.moved.wait()
     await instance.end_standby()
     assert instance._type.calls == ["seal", "terminate"]
+    await instance.close()
+
+
+class WithoutData(Recording):
+    """A replica whose data were deleted after they were created."""
+
+    @override
+    async def position(self) -> ReplicaPosition | None:
+        return None
+
+    @override
+    async def fits(self) -> bool:
+        return False
+
+
+async def test_replica_whose_data_are_missing_is_reported_as_incomplete(tmp_path: Path) -> None:
+    host = QuietHost()
+    host.replica_folder = tmp_path
+    host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
+    instance = Instance(Open("r", "t", "r", {}), WithoutData, {}, host)
+    await instance.open()
+    while not host.replicas:
+        host.moved.clear()
+        await host.moved.wait()
+    assert (host.replicas[-1].data, host.replicas[-1].complete) == ("data", False)
     await instance.close()

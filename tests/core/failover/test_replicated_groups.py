@@ -107,7 +107,8 @@ class ReplicatedCluster(SmallCluster):
                 state = replace(state, number=number)
             case Follow(primary=primary, number=number) | Rebuild(primary=primary, number=number):
                 source = self.replicas[primary]
-                state = replace(state, number=number, data=source.data, position=source.position, complete=True)
+                state = replace(state, number=number, data=source.data, position=source.position)
+                state = replace(state, complete=True, is_exact=True)
                 self.replicas[primary] = replace(source, followers={**source.followers, node: state.position})
             case UseSetting(setting=setting):
                 in_force = InForce(setting=setting, since=state.position)
@@ -120,6 +121,20 @@ class ReplicatedCluster(SmallCluster):
         generation, order = self.replicas[owner].position
         for node in (owner, *copied_to):
             self.replicas[node] = replace(self.replicas[node], position=(generation, order + count))
+
+    def lose_data(self, node: int) -> None:
+        """Take the group offline, delete the data of a replica, and bring the group online again."""
+        self.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
+        self.run()
+        self.replicas[node] = replace(self.replicas[node], complete=False, position=(), is_exact=False)
+        self.run()
+        self.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True))
+        self.run()
+
+    def explanation(self) -> str:
+        """Return what the group waits for, and what would help."""
+        found = explain_group(self.view, "g", decision_time_at(self.view, self.wall_s(), {}, {}))
+        return "; ".join((*found.waits_for, *found.what_would_help))
 
     def change(self, **values: object) -> None:
         """Change settings of the replicated resource."""
@@ -423,3 +438,45 @@ def test_planned_move_waits_until_the_replica_has_caught_up() -> None:
     cluster.put(keys.REPLICATION + "r", replace(record, durability=(behind,)))
     assert objection(cluster.view, group, 2) is None
     assert objection(cluster.view, group, 3) == Reason(code="replica_behind", node=3, subject="r")
+
+
+def test_group_leaves_an_owner_that_has_lost_its_data() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.lose_data(1)
+    made = cluster.view.assignments["g"].record
+    assert (made.owner, made.phase) == (2, "run")
+    assert "replica_data_lost" in {reason.code for reason in made.reasons}
+    assert cluster.durability == (any_one_of(2, 1, 3),), "the former owner gets a new copy"
+
+
+def test_loss_can_be_accepted_if_the_only_complete_replica_has_lost_its_data() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.down(2)
+    cluster.down(3)
+    cluster.run()
+    cluster.lose_data(1)
+    cluster.up(2)
+    cluster.run()
+    explanation = cluster.explanation()
+    assert "the data of resource r on node n1 are missing" in explanation
+    assert "mount their disk" in explanation
+    assert "--accept-loss" in explanation
+    assert "start the nodes" not in explanation
+    cluster.accept_loss()
+    cluster.run()
+    assert cluster.durability == (any_one_of(2, 1),)
+
+
+def test_explanation_says_how_to_begin_again_if_no_node_has_the_data() -> None:
+    cluster = ReplicatedCluster()
+    cluster.change(standbys=0)
+    cluster.run()
+    intact = cluster.replicas[1]
+    cluster.lose_data(1)
+    assert "quorate resource delete 'r'" in cluster.explanation()
+    assert "--accept-loss" not in cluster.explanation()
+    cluster.replicas[1] = replace(intact, number=cluster.replicas[1].number, in_force=None)  # the disk is mounted
+    cluster.run()
+    assert cluster.view.assignments["g"].record.phase == "run"

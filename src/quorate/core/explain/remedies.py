@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.failover.replica_answers import replica_answers
+from quorate.core.failover.replica_answers import nodes_that_lost_data, replica_answers
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.membership.quarantine import is_needed, quarantine
 from quorate.core.membership.versions import incompatibility, version_to_install
@@ -222,14 +222,30 @@ def _names(view: ClusterView, voters: list[int]) -> str:
 
 
 def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
-    """Return the steps for a group that waits for replicas: to start their nodes, or to go on without them."""
-    steps = ["start the nodes for which the group waits"]
+    """Return the steps for a group that waits for replicas: to bring them back, or to go on without them."""
     found = replica_answers(view, assignment)
-    if found is None or not found.positions or not found.missing:
-        return steps
-    for needed in missing_proofs_for_loss(view, group.id):
-        name = node_name(view, needed.node)
-        steps.append(f"if {with_kind(name)} is certainly off, confirm it: quorate node confirm-off {name}")
-    go_on = f"quorate group online {group.name!r} --accept-loss"
-    steps.append(f"or go on without the missing replicas, and lose the changes that only they have: {go_on}")
+    if found is None or not found.missing:
+        return []
+    lost, up = nodes_that_lost_data(view, found.spec), view.authority.up()
+    awaited = sorted({node for one in found.missing for node in (one.primary, *one.nodes)})
+    steps = []
+    if off := [node for node in awaited if node not in up]:
+        steps.append(f"start the nodes for which the group waits: {', '.join(node_name(view, node) for node in off)}")
+    for node in awaited:
+        name = with_kind(node_name(view, node))
+        if node in lost:
+            steps.append(f"if the data still exist on {name}, mount their disk or put their folder back")
+        elif node in up:
+            steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
+    if found.positions:
+        for needed in missing_proofs_for_loss(view, group.id):
+            name = node_name(view, needed.node)
+            steps.append(f"if {with_kind(name)} is certainly off, confirm it: quorate node confirm-off {name}")
+        go_on = f"quorate group online {group.name!r} --accept-loss"
+        steps.append(f"or go on without the missing replicas, and lose the changes that only they have: {go_on}")
+    elif all(node in lost or node not in up for node in awaited):
+        steps.append(
+            f"if no node has the data any more, begin again from a backup or without data: quorate group offline "
+            f"{group.name!r} --wait, then quorate resource delete {found.spec.name!r}, then create the resource again"
+        )
     return steps

@@ -24,7 +24,7 @@ from quorate.core.failover.lost_owner import after_loss
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.failover.moves import cancel_move, decide_move, finish_successful_move, return_after_failed_move
 from quorate.core.failover.on_hold import on_hold, without_room
-from quorate.core.failover.primary import choose_before_run, choose_primary
+from quorate.core.failover.primary import choose_before_run, choose_primary, leave_lost_data
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.placement.choose import choose, objection
 from quorate.core.placement.ranking import Mode
@@ -66,6 +66,8 @@ def _decide_placed_group(
         return found
     if now.phase == "hold":
         return on_hold(placement_state, group, now, fact, decision_time)
+    if (found := leave_lost_data(placement_state, group, now, decision_time)) is not None:
+        return found
     if fact is not None and fact.gives_up is not None:
         return _fail_over(placement_state, group, now, fact.gives_up, decision_time)
     if fact is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), fact):

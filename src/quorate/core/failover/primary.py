@@ -12,26 +12,35 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.failover.decision import Decision, DecisionResult, NewPrimary, run_assignment
+from quorate.core.failover.decision import (
+    Decision,
+    DecisionResult,
+    NewPrimary,
+    assignment_result,
+    run_assignment,
+    stop_assignment,
+)
 from quorate.core.failover.replica_answers import (
     ReplicaAnswers,
     late_answers_until_s,
     missing_reasons,
+    primary_data_lost,
     replica_answers,
     replicated_resource,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
-from quorate.core.placement.choose import objection, place
+from quorate.core.placement.choose import choose, objection, place
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.choice import newest, with_new_primary
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
 
 def choose_before_run(view: ClusterView, group: GroupSpec, now: Assignment, result: DecisionResult) -> DecisionResult:
     """Let the replicas report first, if a decision gives the group to another owner or to a new incarnation.
 
     The owner of a group on hold did not have to be the primary, so the replicas report also when the hold ends.
+    They also report if the owner has lost its data.
     """
     spec = replicated_resource(view, group.id)
     if spec is None or spec.id not in view.replication:
@@ -40,12 +49,32 @@ def choose_before_run(view: ClusterView, group: GroupSpec, now: Assignment, resu
     def changed(decision: Decision) -> Decision:
         made = decision.assignment
         stays = (made.owner, made.incarnation) == (now.owner, now.incarnation) and now.phase != "hold"
-        if made.group != group.id or made.phase != "run" or stays:
+        if made.group != group.id or made.phase != "run" or (stays and primary_data_lost(view, now) is None):
             return decision
         choice = replace(made, phase="choose", owner=now.owner, incarnation=now.incarnation, to=made.owner)
         return replace(decision, assignment=choice)
 
     return replace(result, decisions=tuple(changed(decision) for decision in result.decisions))
+
+
+def leave_lost_data(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+) -> DecisionResult | None:
+    """Stop a group whose owner has lost the data of its replica, so that the cluster chooses another primary.
+
+    Such an owner never starts the resource, so no failure would move the group. The group also stops if no other node
+    can take it now, because a person can accept a loss only during a choice.
+    """
+    view = placement_state.view
+    spec, why = replicated_resource(view, group.id), primary_data_lost(view, now)
+    if spec is None or why is None or not should_be_online(spec, view.intent(group.id)):
+        return None
+    fact = view.fact(now)
+    if fact is None or (spec.id in fact.resources and fact.resources[spec.id].state in {"starting", "online"}):
+        return None
+    best, _ = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
+    to = best.node if best is not None else now.owner
+    return assignment_result(stop_assignment(now, to, "resource_failed", (why,), decision_time), now.owner, to)
 
 
 def choose_primary(

@@ -73,7 +73,29 @@ def late_answers_until_s(
 
 def missing_reasons(view: ClusterView, found: ReplicaAnswers) -> tuple[Reason, ...]:
     """Return the reasons that name the replicas for which the group waits."""
-    return tuple(_missing_reason(view, found.spec, one) for one in found.missing)
+    missing = tuple(_missing_reason(view, found.spec, one) for one in found.missing)
+    lost = nodes_that_lost_data(view, found.spec) if missing else ()
+    return (*missing, *(Reason(code="replica_data_lost", node=node, subject=found.spec.name) for node in lost))
+
+
+def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ...]:
+    """Return the nodes that are up and should have acknowledged changes, but whose data are missing or older."""
+    known = view.replication.get(spec.id)
+    return tuple(
+        node
+        for node, fact in sorted(_present_facts(view, spec.id).items())
+        if known is not None and known.record.relies_on(node) and not fact.is_intact(known.record.data)
+    )
+
+
+def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
+    """Return a reason if the owner cannot start its replica as primary, because the replica has lost data."""
+    spec = replicated_resource(view, now.group)
+    if spec is None or now.owner not in nodes_that_lost_data(view, spec):
+        return None
+    if not view.replicas[spec.id][now.owner].record.data:
+        return None  # the owner has just created the data, and has not reported them yet
+    return Reason(code="replica_data_lost", node=now.owner, subject=spec.name)
 
 
 def _present_facts(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:

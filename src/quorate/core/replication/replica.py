@@ -97,8 +97,7 @@ def may_lead(node: int, record: ReplicationRecord, fact: ReplicaFact) -> bool:
     have been put back since. A primary whose processes have crashed may not know its position before it runs again.
     """
     chosen = record.durability[-1:] and record.durability[-1].primary == node
-    has_everything = fact.complete and (not fact.is_exact or fact.position >= fact.highest)
-    return bool(chosen) and fact.data == record.data and has_everything
+    return bool(chosen) and fact.is_intact(record.data)
 
 
 def replica_step(

@@ -226,6 +226,11 @@ REASONS: Final[Messages] = {
         cause="The replicas that have answered may lack changes. The group waits until the former primary answers, or "
         "the replicas on these nodes.",
     ),
+    "replica_data_lost": Message(
+        "the data of resource {subject:RESOURCE} on {node!n} are missing, or older than they were",
+        cause="The disk is not mounted, the data were deleted or replaced, or the disk was put back to an older copy. "
+        "This replica cannot become primary.",
+    ),
     "no_replica": Message(
         "{node!n} has no replica of resource {subject:RESOURCE}",
         cause="The property `standbys` limits the number of replicas. The preferred owners of the group "

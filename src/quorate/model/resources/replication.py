@@ -110,3 +110,7 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     def counts(self) -> bool:
         """Return True if the choice of a primary can use the position of this replica."""
         return self.complete and self.is_exact and self.position >= self.highest
+
+    def is_intact(self, data: str) -> bool:
+        """Return True if the replica has a whole copy of these data, and is not known to have lost changes."""
+        return self.complete and self.data == data and (not self.is_exact or self.position >= self.highest)
