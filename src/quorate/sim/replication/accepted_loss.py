@@ -1,9 +1,10 @@
-"""A person decides to go on without the missing replicas, so that acknowledged changes may be lost."""
+"""The group goes on without its missing replicas, because a person has decided so, or because a setting allows it."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
+from quorate.model.resources.workload import Assignment
 from quorate.sim.replication.cluster_records import Records
 from quorate.sim.replication.replicas import Node
 from quorate.sim.replication.rules import Broke, Broken
@@ -46,4 +47,35 @@ class AcceptedLoss:
         lost = acknowledged - {change.id for change in owner.disk.log}
         if later := lost - self._changes:
             raise Broke(f"these changes were acknowledged after the loss was accepted: {sorted(later)}")
+        return lost
+
+
+class AcceptableLoss:
+    """The setting `acceptable_loss=any`. The cluster goes on without missing replicas, and needs no proof for that.
+
+    Only two kinds of changes may be lost: those that no answering replica has, and those that a former primary
+    acknowledges afterwards.
+    """
+
+    def __init__(self) -> None:
+        self.number = 0
+        """The number of the newest assignment that was made without the missing replicas."""
+        self._choices: list[tuple[Assignment, frozenset[int]]] = []
+
+    def chosen(self, assignment: Assignment, answering: Iterable[Node]) -> None:
+        """Remember which changes the answering replicas have. The database may write the assignment later, or never."""
+        self._choices.append((assignment, frozenset(change.id for node in answering for change in node.disk.log)))
+
+    def lost_with(self, assignment: Assignment, owner: Node, acknowledged: set[int]) -> set[int]:
+        """Return the changes that are lost by an assignment that was just written.
+
+        Raises Broke if a replica that has answered has one of them.
+        """
+        answered = next((changes for made, changes in self._choices if made is assignment), None)
+        if answered is None:
+            return set()
+        self.number = assignment.number
+        lost = acknowledged - {change.id for change in owner.disk.log}
+        if needless := lost & answered:
+            raise Broke(f"these changes were lost, although a replica with them has answered: {sorted(needless)}")
         return lost

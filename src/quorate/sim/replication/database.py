@@ -4,6 +4,7 @@ Each node has a replica with a log on its disk, and reads the records of the clu
 change as soon as enough replicas have it. Nodes lose power, networks are cut, messages and writes to the cluster
 database arrive late or without an answer, groups are moved, and disks are put back to an older copy. A node that was
 declared lost can still run a primary, which knows nothing of that. The rules of `core.replication` decide everything.
+Some runs have the setting `acceptable_loss=any`.
 
 The same seed always gives the same run. The simulation picks one possible event at a time, and has no clock, so every
 waiting time may be over at once.
@@ -14,9 +15,8 @@ from __future__ import annotations
 import random
 from collections import Counter
 from copy import copy
-from itertools import accumulate, combinations, count
+from itertools import combinations, count
 
-from quorate.core.replication.choice import newest
 from quorate.core.replication.durability import InForce, Ordered, UseSetting, WriteRecord, next_step
 from quorate.core.replication.replica import Follow, NoteComplete, NoteIncomplete, Rebuild, Seal, may_lead, replica_step
 from quorate.model.base import replace
@@ -27,34 +27,13 @@ from quorate.model.resources.replication import (
     Setting,
 )
 from quorate.model.resources.workload import Assignment
-from quorate.sim.replication.accepted_loss import AcceptedLoss
+from quorate.sim.replication.accepted_loss import AcceptableLoss, AcceptedLoss
 from quorate.sim.replication.cluster_records import FACT, Records, Write, revised
+from quorate.sim.replication.event_mix import WEIGHTS, cumulative_weights
 from quorate.sim.replication.replicas import Change, Disk, Node, Primary, position_of
 from quorate.sim.replication.rules import Broke, Broken, ChoiceRules
 
 EVENTS = 600
-WEIGHTS = {
-    "step": 40.0,
-    "stream": 15.0,
-    "deliver": 15.0,
-    "write": 12.0,
-    "order": 15.0,
-    "coordinate": 10.0,
-    "lose": 3.0,
-    "accept": 0.7,
-    "move": 0.7,
-    "power off": 0.9,
-    "power on": 3.0,
-    "crash": 0.7,
-    "cut": 0.8,
-    "heal": 1.5,
-    "late": 2.0,
-    "old disk": 0.5,
-    "hang": 0.5,
-    "wake": 1.5,
-}
-"""How often each event happens. Every run multiplies each weight by a factor of its own, so that some runs consist
-mostly of events that are rare in others."""
 
 
 class ReplicatedDatabase:
@@ -64,7 +43,7 @@ class ReplicatedDatabase:
         self.chance = random.Random(seed)
         self.broken = broken
         self._rules = ChoiceRules(broken)
-        self.weights = list(accumulate(weight * self.chance.choice([0.1, 0.4, 1, 1, 3]) for weight in WEIGHTS.values()))
+        self.weights = cumulative_weights(self.chance)
         numbers = range(1, self.chance.choice([2, 3, 3, 3, 4, 5]) + 1)
         self.records = Records(Assignment(group="g", owner=1, incarnation="", number=1))
         self.nodes = {number: Node(number, self.records) for number in numbers}
@@ -77,6 +56,10 @@ class ReplicatedDatabase:
         self.present: Primary | None = None
         """The newest primary."""
         self.accepted = AcceptedLoss(broken)
+        self.acceptable = AcceptableLoss() if self.chance.random() < 0.2 else None
+        """None if the setting `acceptable_loss` is `none`."""
+        self._former = self.records
+        """The records as they were before the newest assignment."""
         self.counts: Counter[str] = Counter()
         self._ids = count(1)
         if self.chance.random() < 0.8:
@@ -124,7 +107,7 @@ class ReplicatedDatabase:
             case "lose":
                 self.nodes[self.reader.assignment.owner].hangs = True
                 self.coordinate(lost=True)
-            case "accept":
+            case "accept" if self.acceptable is None:
                 self.accepted.accept(self.records, self.nodes, self.acknowledged)
             case "move":
                 self._change(self.reader, phase="stop", to=self.chance.choice(list(self.nodes)))
@@ -133,6 +116,8 @@ class ReplicatedDatabase:
                 self.end_processes(node)
                 if what == "power off":
                     node.ended, node.answered = max(node.ended, node.view.assignment.number), 0
+            case "restart" if node.up:
+                self._restart(node)
             case "power on":
                 node.up = True
             case "cut":
@@ -164,6 +149,13 @@ class ReplicatedDatabase:
         if self.broken is Broken.SEAL_IN_MEMORY:
             node.disk.number = 0
 
+    def _restart(self, node: Node) -> None:
+        """Restart the replica and the service of a node. The new service has not read the newest assignment yet."""
+        self.end_processes(node)
+        if not self.counts["disk put back"]:  # such a disk has an older seal, too
+            node.view, node.answered = self._former, 0
+            self.step(node)
+
     # ---------------------------------------------------------------- the cluster database
 
     def _commit(self, view: Records, depends_on: tuple[str, ...], node: Node | None = None, **written: object) -> bool:
@@ -182,8 +174,14 @@ class ReplicatedDatabase:
         records = revised(self.records, write)
         if records is None:
             return False
+        self._former = self.records if "assignment" in write[1] else self._former
         self.records = records
-        if "assignment" in write[1] and records.assignment.number == self.accepted.number + 1:
+        if "assignment" in write[1] and self.acceptable is not None:
+            owner = self.nodes[records.assignment.owner]
+            lost = self.acceptable.lost_with(records.assignment, owner, self.acknowledged)
+            self.acknowledged -= lost
+            self.counts["lost acceptable changes"] += bool(lost)
+        elif "assignment" in write[1] and records.assignment.number == self.accepted.number + 1:
             lost = self.accepted.lost_with(self.nodes[records.assignment.owner], self.acknowledged)
             self.acknowledged -= lost
             self.counts["lost accepted changes"] += bool(lost)
@@ -247,17 +245,20 @@ class ReplicatedDatabase:
         positions = self._rules.positions(record, facts, number)
         others = [node for node in self.nodes if node != now.owner]
         owner = self._rules.chosen(record, positions, (now.to, *others))
-        after_loss = not owner and self.accepted.holds_for(number) and bool(positions)
+        after_loss = not owner and bool(positions) and (self.acceptable is not None or self.accepted.holds_for(number))
         if after_loss:
-            owner = newest(positions, others)
-            self.counts["accepted a loss"] += 1
+            owner = self._rules.chosen_after_loss(positions, others)
+            self.counts["accepted a loss" if self.acceptable is None else "went on by the setting"] += 1
         if not owner:
             self.counts["waited for answers"] += 1
             return
+        made = replace(now, number=number + 1, phase="run", owner=owner, to=0)
+        if after_loss and self.acceptable is not None:
+            self.acceptable.chosen(made, (self.nodes[node] for node in positions))
         self._commit(
             view,
             ("assignment", "replication"),
-            assignment=replace(now, number=number + 1, phase="run", owner=owner, to=0),
+            assignment=made,
             replication=self._rules.record_of(view.replication, owner, positions, after_loss=after_loss),
         )
         self.counts["chosen"] += 1
@@ -427,6 +428,9 @@ class ReplicatedDatabase:
         if until <= primary.acknowledged:
             return
         if log[until - 1].generation != primary.generation and self.broken is not Broken.OLD_GENERATIONS:
+            return
+        if self.acceptable is not None and primary.number < self.acceptable.number:
+            self.counts["acknowledged after a loss"] += 1  # the setting allows the loss of these changes, too
             return
         present = self.present
         assert present is not None

@@ -33,6 +33,7 @@ class Broken(Enum):
     )
     ACCEPTED_FOR_LATER = "an accepted loss also holds for later assignments"
     OTHERS_COUNT_AFTER_LOSS = "after an accepted loss, replicas count before they have caught up"
+    ANY_ANSWER_AFTER_LOSS = "after a loss, the preferred replica becomes primary instead of the newest one"
 
     __hash__ = object.__hash__
 
@@ -67,6 +68,12 @@ class ChoiceRules:
             return 0
         if self.broken is Broken.NO_GENERATION:
             positions = {node: position[1:] for node, position in positions.items()}
+        return newest(positions, preferred)
+
+    def chosen_after_loss(self, positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
+        """Return the node that becomes primary if the loss of changes is acceptable, and only these replicas answer."""
+        if self.broken is Broken.ANY_ANSWER_AFTER_LOSS:
+            positions = dict.fromkeys(positions, ())
         return newest(positions, preferred)
 
     def record_of(
