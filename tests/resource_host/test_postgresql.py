@@ -41,6 +41,7 @@ def postgresql(node: int, folder: Path, **properties: PropertyValue) -> Postgres
         "listen_addresses": [f"127.0.0.{node}"],
         "access": ["host all all 127.0.0.0/8 trust"],
         "settings": ["shared_buffers=16MB"],
+        "preload": ["pg_stat_statements"],
         **properties,
     }
     context = MemoryContext(complete_properties(MANIFEST, given, sealed=SECRETS), World(), SECRETS)
@@ -98,7 +99,7 @@ def at(node: int) -> Replica:
 class Writers:
     """Clients that write one row after the other, and record which rows were acknowledged."""
 
-    def __init__(self, count: int = 2) -> None:
+    def __init__(self, count: int = 4) -> None:
         self.acknowledged: set[int] = set()
         self._count = count
         self._next = 0
@@ -160,6 +161,13 @@ def psql(node: int) -> tuple[str, ...]:
 async def readers_of(replica: Postgresql) -> bool:
     """Return True if a client reads from this replica."""
     return bool(await replica._server.query("SELECT FROM pg_stat_activity WHERE query LIKE '%sleep(1000)%written'"))
+
+
+def fill(file: Path) -> None:
+    """Write to a file until its disk is full."""
+    with contextlib.suppress(OSError), file.open("wb") as opened:
+        while True:
+            opened.write(bytes(1 << 20))
 
 
 async def execute(*words: str) -> None:
@@ -261,6 +269,9 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await replicas.promote(1, 1)
     await ask(1, "CREATE TABLE written (number bigint)")
     assert await ask(1, "SHOW wal_segment_size") == "4MB\n", "a promotion copies a whole file of the log"
+    assert await ask(1, "SHOW shared_buffers") == "16MB\n"
+    extension = "CREATE EXTENSION pg_stat_statements; SELECT count(*) > 0 FROM pg_stat_statements"
+    assert await ask(1, extension) == "CREATE EXTENSION\nt\n"
     checks = await ask(1, "SELECT rolpassword FROM pg_authid WHERE rolname = 'quorate_replication'")
     assert checks.startswith("SCRAM-SHA-256$1:"), "each replica logs in several times during a takeover"
 
@@ -289,7 +300,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     acknowledged = len(writers.acknowledged)
     while (await first.followers())["n2"] < since.order:
         pass  # the second replica gets the rows that wait, but they must not be acknowledged
-    assert len(writers.acknowledged) <= acknowledged + 2, "only answers that were on their way can still arrive"
+    assert len(writers.acknowledged) <= acknowledged + 4, "only answers that were on their way can still arrive"
     await third.stand_by(at(1))
     await writers.more()
     await first.acknowledge_by(("n2", "n3"), 1)
@@ -356,6 +367,16 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert position.order[0] == 5
     assert await writers.lost(1) == set()
 
+    # The data of a replica are missing when it is sealed, and return later.
+    await first.terminate()
+    (replicas.folder / "n1").rename(replicas.folder / "away")
+    await first.seal()
+    assert (await first.position(), await first.fits()) == (None, False)
+    (replicas.folder / "away").rename(replicas.folder / "n1")
+    async with asyncio.timeout(LIMIT_S):
+        while await first.position() is None:  # noqa: ASYNC110 - the server reads its log
+            await asyncio.sleep(0.01)
+
     # After a deletion of the resource, the data of a former replica can begin anew.
     await first.offline()
     await second.offline()
@@ -373,6 +394,17 @@ async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(
     try:
         await replicas[1].create()
         await replicas.promote(1, 1)
+
+        # Without a replica, the primary runs on, and reports the full disk until it has room again.
+        context = replicas[1].context
+        assert isinstance(context, MemoryContext)
+        fill(own / "other")
+        assert [await replicas[1].is_alive() for _ in range(2)] == [True, True]
+        assert [(kind, "is full" in detail) for kind, detail in context.failures] == [("embedded", True)]
+        (own / "other").unlink()
+        assert await replicas[1].looks_alive()
+        assert context.failures == []
+
         for node in (2, 3):
             await replicas[node].rebuild(at(1))
         await replicas[1].acknowledge_by(("n2", "n3"), 1)
@@ -380,13 +412,19 @@ async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(
         writers = Writers()
         writers.start(1)
         await writers.more()
-        with contextlib.suppress(OSError), (own / "other").open("wb") as file:
-            while True:
-                file.write(bytes(1 << 20))
+        fill(own / "other")
         more = "INSERT INTO large SELECT repeat(md5(n::text), 100) FROM generate_series(1, 1000) AS n"
         assert "No space left" in await ask(1, more)
         await writers.stop()
+
+        # The primary gives up, and does not offer itself again.
+        assert [await replicas[1].looks_alive() for _ in range(2)] == [True, False]
+        with pytest.raises(ResourceFailed, match="is full"):
+            await replicas[1].is_alive()
         await replicas[1].terminate()
+        with pytest.raises(CannotComeOnlineHere, match="is full"):
+            await replicas[1].online()
+        assert (await replicas[1].position(), await replicas[1].fits()) == (None, True)
         sealed = await replicas.sealed_positions(2, 3)
         newest = max(sealed, key=lambda node: sealed[node].order)
         await replicas.promote(newest, 2, 5 - newest)
@@ -405,7 +443,7 @@ async def test_no_acknowledged_row_is_lost_in_two_hundred_random_failures(replic
     await replicas[1].create()
     await replicas.promote(1, 1)
     await ask(1, "CREATE TABLE written (number bigint)")
-    writers = Writers(4)
+    writers = Writers()
     for _ in range(200):
         others = [node for node in (1, 2, 3) if node != primary]
         for node in others:

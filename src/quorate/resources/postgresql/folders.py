@@ -27,6 +27,8 @@ RUN_FOLDER: Final = Path("/run/quorate/postgresql")
 INCOMPLETE: Final = ".incomplete"
 """The end of the name of the note. The rest is the name of the data folder."""
 DISK_LIMIT_S: Final = 30.0
+FULL_BYTES: Final = 1 << 20
+"""A disk with less room than this is full."""
 
 
 class DataFolder(LocalValue, kw_only=True):
@@ -60,6 +62,18 @@ class Folders:
         if found.version not in {"", VERSION}:
             raise CannotComeOnlineHere(wrong_version(settings, found.version))
         return found
+
+    async def is_full(self, settings: Settings) -> bool:
+        """Return True if the disk with the data or with the log has no room for the user of the server."""
+
+        def work() -> bool:
+            try:
+                disks = [os.statvfs(f"{settings.data_folder}/{part}") for part in ("base", "pg_wal")]
+            except FileNotFoundError:
+                return False
+            return any(disk.f_blocks and disk.f_bavail * disk.f_frsize < FULL_BYTES for disk in disks)
+
+        return await self._run(work)
 
     async def begin_copy(self, settings: Settings) -> None:
         """Note on the disk that the data are not complete, and create the data folder if it does not exist.

@@ -15,6 +15,7 @@ MANIFEST: Final = Manifest(
     description="A PostgreSQL 15 database with replicas on the other nodes. No acknowledged change is lost.",
     handle_kinds=("process",),
     is_replicated=True,
+    restarts_after_embedded_failure=False,
     properties=(
         PropertyDefinition(
             name="data_folder",

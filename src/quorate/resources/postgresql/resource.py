@@ -23,6 +23,7 @@ from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.configuration import acknowledged_by, password_check, refused_settings
 from quorate.resources.postgresql.copies import EMPTY, Copies
 from quorate.resources.postgresql.folders import Folders, data_version, wrong_version
+from quorate.resources.postgresql.full_disk import FullDisk
 from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.server import PROGRAMS, TELLS_TIMELINE, VERSION, Server, replication_password
@@ -84,10 +85,13 @@ class Postgresql(ReplicatedType):
         self._setting = LoadedSetting(self.context, self._folders, self._server)
         self._log = ServerLog(self._server)
         self._copies = Copies(self.context, self._folders, self._server)
+        self._disk = FullDisk(self.context, self._folders, self._server)
         self._is_primary = self._stands_by = False
         """If the server works with a complete copy, as primary or as standby."""
         self._is_sealed = False
         """True if the standby certainly receives nothing."""
+        self._misses_data = False
+        """True if the replica had no data when it was sealed. They can return, for example with their disk."""
         self._sealed_at: ReplicaPosition | None = None
         """The position of a sealed replica, which cannot change."""
         self._weak_commits: list[Row] = []
@@ -133,6 +137,7 @@ class Postgresql(ReplicatedType):
     @override
     async def rebuild(self, primary: Replica) -> None:
         """Get the differences from the primary, or a full copy, and follow it."""
+        self._disk.end_leaving()
         await self.offline()
         settings = self._renew_settings()
         await self._setting.write(primary)
@@ -149,6 +154,8 @@ class Postgresql(ReplicatedType):
     @override
     async def stand_by(self, primary: Replica | None) -> None:
         """Run the server as standby, and let it follow the primary if the primary can continue its data."""
+        if primary is not None:
+            self._disk.end_leaving()
         if not self._stands_by or self._setting.needs_restart(self.read_settings(Settings)):
             await self.offline()
         if not self._server.running:
@@ -207,7 +214,8 @@ class Postgresql(ReplicatedType):
             else:
                 self._is_sealed, self._sealed_at = True, None
                 return
-        if (await self._folders.look(self._server.settings)).usable:
+        self._misses_data = not (await self._folders.look(self._server.settings)).usable
+        if not self._misses_data:
             # A stopped server receives no changes. Start it only if its position cannot be read otherwise.
             self._sealed_at = await self._stopped_position()
             if self._sealed_at is None:
@@ -227,6 +235,10 @@ class Postgresql(ReplicatedType):
     @override
     async def position(self) -> ReplicaPosition | None:
         """Return the position of the newest entry in the log. A standby that has ended is started again."""
+        if not self._is_primary and await self._disk.is_leaving():
+            return None
+        if self._misses_data and not self._server.running:
+            await self.seal()
         if self._server.running:
             if self._is_primary:
                 return await self._log.end_of_primary()
@@ -267,6 +279,7 @@ class Postgresql(ReplicatedType):
             raise CannotComeOnlineAnywhere(
                 f"the cluster decides about {', '.join(refused)}; leave that out of settings"
             )
+        await self._disk.before_start()
         if not self._stands_by or self._setting.needs_restart(self.read_settings(Settings)):
             await self.offline()
         former = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
@@ -344,6 +357,8 @@ class Postgresql(ReplicatedType):
                 if wanted:
                     await self._setting.hold_back()
                 await self._setting.load(replace(self._setting.current, acknowledged_by=wanted))
+                if wanted:
+                    await self._server.query(*statements.release_commits(members))
         except QueryFailed as problem:
             raise ResourceFailed(f"the replication setting was not changed: {problem}") from problem
         state = await self._log.state()
@@ -379,24 +394,28 @@ class Postgresql(ReplicatedType):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the server accepts new clients."""
-        return self._server.running and await self._server.accepts_clients(QUICK_LIMIT_S)
+        """Return True if the server accepts new clients, and its disk has room."""
+        accepts = self._server.running and await self._server.accepts_clients(QUICK_LIMIT_S)
+        return accepts and not await self._disk.check()
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server accepts new clients, and answers questions."""
+        """Return True if the server accepts new clients, and answers questions. `FullDisk` judges a full disk."""
         if not self._server.running:
             return False
         if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
         try:
             weak = await self._server.query(statements.WEAK_COMMITS)
+            counted = await self._server.query(statements.COUNTED_REPLICAS)
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
         if weak and weak != self._weak_commits:
             words = ", ".join(" has ".join(row) for row in weak)
             self.context.log(f"changes can be lost after they were acknowledged: {words}", level="warning")
         self._weak_commits = weak
+        if await self._disk.check():
+            self._disk.react(has_successor=bool(counted))
         return True
 
     def _on_end(self) -> None:
@@ -407,5 +426,5 @@ class Postgresql(ReplicatedType):
 
     def _renew_settings(self) -> Settings:
         """Read the properties again. The server is stopped."""
-        self._server.settings = self.read_settings(Settings)
+        self._server.settings, self._misses_data = self.read_settings(Settings), False
         return self._server.settings

@@ -102,7 +102,7 @@ def wait_for_members(members: tuple[str, ...], copies: int, place: int) -> tuple
 
     The result is how many nodes have it.
     """
-    names = ", ".join("'{}'".format(name.replace("'", "''")) for name in members)
+    names = _names(members)
     count = f"""SELECT count(DISTINCT application_name) FROM pg_stat_replication
 WHERE usename = '{ROLE}' AND application_name IN ({names}) AND flush_lsn >= '0/0'::pg_lsn + {place}"""  # noqa: S608 - the names are quoted
     return (
@@ -113,6 +113,27 @@ PERFORM pg_sleep(0.002);
 END LOOP; END $$""",
         count,
     )
+
+
+def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
+    """Return statements that let the commits go on which have waited while the setting named nobody.
+
+    PostgreSQL looks at waiting commits only when a member reports, and a member without new changes reports only once a
+    second. So the statements wait up to 0.1 s until the members count, and then write a change.
+    """
+    return (
+        f"""DO $$ BEGIN FOR attempt IN 1..100 LOOP
+PERFORM pg_stat_clear_snapshot();
+EXIT WHEN NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority = 0 AND state = 'streaming'
+    AND application_name IN ({_names(members)}));
+PERFORM pg_sleep(0.001);
+END LOOP; END $$""",
+        COMMIT,
+    )
+
+
+def _names(nodes: tuple[str, ...]) -> str:
+    return ", ".join("'{}'".format(name.replace("'", "''")) for name in nodes)
 
 
 def newest_file(place: int) -> str:
@@ -126,6 +147,9 @@ WHERE substr(name, 9) = upper(lpad(to_hex(number / count), 8, '0') || lpad(to_he
 FOLLOWERS: Final = f"""SELECT flush_lsn - '0/0', application_name FROM pg_stat_replication
 WHERE usename = '{ROLE}' AND application_name <> '{COPY_SESSION}'
 AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words are our own
+
+COUNTED_REPLICAS: Final = "SELECT FROM pg_stat_replication WHERE state = 'streaming' AND sync_priority > 0"
+"""Return a row for each replica that follows the primary, and that counts for commits."""
 
 _OWN: Final = ", ".join(f"'{name}'" for name in sorted(OWN_SETTINGS))
 WEAK_COMMITS: Final = f"""SELECT coalesce('user ' || rolname, 'database ' || datname), entry

@@ -1,0 +1,71 @@
+"""Decides what a primary does when its disk is full, so that clients can no longer write.
+
+The primary gives up only if a replica follows it, and only once until the disk has room again. Otherwise it runs on and
+reports the full disk: clients can still read, and an administrator can delete data.
+"""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.server import Server
+from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
+
+FULL_CHECKS: Final = 2
+"""How many health checks in a row must find the disk full. One large query can fill the disk for a moment."""
+
+
+class FullDisk:
+    """Watches the disk of one replica while this replica is the primary."""
+
+    def __init__(self, context: Context, folders: Folders, server: Server) -> None:
+        self._context, self._folders, self._server = context, folders, server
+        self._full_checks = 0
+        self._step: Literal["works", "has_failed", "has_refused", "stays"] = "works"
+        """What the primary has done since the disk became full."""
+
+    async def check(self) -> bool:
+        """Look at the disk as part of a health check. Return True if the disk has been full for some time."""
+        if await self._is_full():
+            self._full_checks += 1
+        return self._full_checks >= FULL_CHECKS
+
+    def react(self, *, has_successor: bool) -> None:
+        """Raise ResourceFailed if another replica should take over. Otherwise report the full disk."""
+        if has_successor and self._step == "works":
+            self._step = "has_failed"
+            raise ResourceFailed(self._words)
+        self._context.report_failure("embedded", self._words)
+
+    async def before_start(self) -> None:
+        """Raise CannotComeOnlineHere at the first start after the failure, so that the group moves.
+
+        A later start means that no other node has taken the group.
+        """
+        if self._step == "has_failed" and await self._is_full():
+            self._step = "has_refused"
+            raise CannotComeOnlineHere(self._words)
+        self.end_leaving()
+
+    async def is_leaving(self) -> bool:
+        """Return True if the replica must not report its position, because the cluster would choose it again."""
+        return self._step in {"has_failed", "has_refused"} and await self._is_full()
+
+    def end_leaving(self) -> None:
+        """Let the replica report its position again, because the cluster has chosen a primary."""
+        if self._step != "works":
+            self._step = "stays"
+
+    async def _is_full(self) -> bool:
+        if await self._folders.is_full(self._server.settings):
+            return True
+        if self._full_checks >= FULL_CHECKS:
+            self._context.clear_failure()
+        self._full_checks, self._step = 0, "works"
+        return False
+
+    @property
+    def _words(self) -> str:
+        folder = self._server.settings.data_folder
+        return f"the disk with {folder} is full, so clients cannot write; delete other files there, or enlarge the disk"
