@@ -77,6 +77,8 @@ class Bench:
             commits = database_prober.read(self._record)
             pauses_ms.append(1000 * database_prober.longest_pause_s(commits, began_s))
             self._switch_on()
+            if act == self.crash:
+                self._forget_failures()
             self._until_whole()
         report_runs(f"{name} [{self._profile}]", pauses_ms, "ms", target_ms)
 
@@ -109,6 +111,11 @@ class Bench:
 
     def _owner(self) -> str:
         return str(self._scenario.ask("group", "show", "db")["owner"])
+
+    def _forget_failures(self) -> None:
+        """Let the next crash be a first one. The restart policy delays the second restart by 0.5 s, and more later."""
+        for verb in ("offline", "online"):
+            self._scenario.cli(1, "group", verb, "db", "--wait")
 
     def _switch_on(self) -> None:
         lab = self._scenario.lab
