@@ -2,23 +2,30 @@
 
 from __future__ import annotations
 
+import os
 import random
+import signal
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 import pytest
+from real_nodes.made_labs import namespaced
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
-from quorate.lab.scenario import Scenario
+from quorate.lab.plan import LabError, default_folder
+from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, check_replicas, let_fail
+from quorate.model.base import replace
 from quorate.resources.own_types import load_from
 from quorate.resources.postgresql.manifest import MANIFEST
 
 pytestmark = pytest.mark.root
 
 ADDRESS = "10.77.9.110"
+DISK = "/var/lib/quorate/database"
 READERS = "10.77.9.111"
 PSQL = "/usr/lib/postgresql/15/bin/psql -h $ADDRESS -U postgres -XAtqc"
 COMMANDS = ClientCommands(
@@ -48,7 +55,7 @@ def options(tmp_path: Path) -> tuple[str, ...]:
     """The options with which the resource is created."""
     password = tmp_path / "password"
     password.write_text("a secret of the replicas\n")
-    access = ("--set", "access=host all all all trust", "--set", "data_folder=/var/lib/quorate/database/data")
+    access = ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
     return ("--secret-file", f"replication_password={password}", *access)
 
 
@@ -71,6 +78,13 @@ def scenario(three_machines: Cluster, options: tuple[str, ...]) -> Iterator[Scen
 
 def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
+    for wrong, message in (
+        (replace(COMMANDS, write="echo no such table >&2; false"), "--write does not work: no such table"),
+        (replace(COMMANDS, write="true", read="true"), "--read does not work: it does not print the number"),
+        (replace(COMMANDS, write="true", read="echo number"), "--read does not work: it prints 'number'"),
+    ):
+        with pytest.raises(LabError, match=message):
+            Clients(scenario.lab, wrong, ADDRESS).try_commands()
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
         checks = let_fail(trial, clients, 2, print)
         trial.wait_for_replicas()
@@ -94,3 +108,68 @@ def test_check_notices_a_type_that_acknowledges_too_early(options: tuple[str, ..
     file.write_text(CARELESS)
     checks = check_replicas(load_from(file).manifest, file, options, COMMANDS, 70, 1, print)
     assert "acknowledged changes are missing" in checks[-1].fault
+
+
+@pytest.mark.soak
+def test_interrupted_check_removes_its_machines_and_prints_no_traceback(options: tuple[str, ...]) -> None:
+    labs = default_folder("type-")
+    before = set(labs.parent.glob(f"{labs.name}*"))
+    words = ("type", "check", "postgresql", "--lab", "--write", COMMANDS.write, "--read", COMMANDS.read, *options)
+    with subprocess.Popen((*PROGRAM, *words), stderr=subprocess.PIPE, text=True, start_new_session=True) as check:
+        assert check.stderr is not None
+        assert any(line.startswith("2 of ") for line in check.stderr)
+        os.killpg(check.pid, signal.SIGINT)  # as a terminal does
+        assert "Traceback" not in check.stderr.read()
+    assert check.returncode == 130
+    assert set(labs.parent.glob(f"{labs.name}*")) <= before
+
+
+@pytest.mark.soak
+def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone(options: tuple[str, ...]) -> None:
+    with namespaced("d-disks", 3) as scenario:
+
+        def shell(node: str, command: str) -> None:
+            backends.run(scenario.lab.backend, scenario.lab.machine(node), ("sh", "-c", command), capture=True)
+
+        def owner() -> str:
+            group = scenario.ask("group", "show", "db")
+            return str(group["owner"]) if group["state"] == "online" else ""
+
+        scenario.cli(1, "group", "create", "db", "--preferred", "node1")
+        address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
+        scenario.cli(1, "resource", "create", "db-address", "--group", "db", *address)
+        create = ("resource", "create", "postgres", "--group", "db", "--type", "postgresql", *options)
+        shell("node1", f"mkdir -p {DISK} && mount -t tmpfs -o size=128m,mode=755 disk {DISK}")
+        scenario.cli(1, *create)
+        scenario.cli(1, "group", "online", "db", "--wait")
+        trial = ReplicaTrial(scenario, "db", random.Random(1))
+        with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+            trial.wait_for_replicas()
+            shell("node1", f"cat /dev/zero > {DISK}/other")
+            scenario.until("the group leaves the full disk", lambda: owner() not in {"", "node1"}, 60)
+            assert clients.can_write()
+            assert clients.lost() == set()
+            shell("node1", f"rm {DISK}/other")
+            trial.wait_for_replicas()
+
+            former = owner()
+            scenario.cli(1, "group", "offline", "db", "--wait")
+            shell(former, f"rm -r {DISK}/data")
+            scenario.cli(1, "group", "online", "db")
+            scenario.until("the group leaves the node without data", lambda: owner() not in {"", former}, 60)
+            assert clients.can_write()
+            assert clients.lost() == set()
+            trial.wait_for_replicas()
+
+        # No node has the data any more. The proposed commands help.
+        scenario.cli(1, "group", "offline", "db", "--wait")
+        for node in ("node1", "node2", "node3"):
+            shell(node, f"rm -r {DISK}/data")
+            scenario.lab.kill(node, ["host"])  # a standby would not notice it at once
+        scenario.cli(1, "group", "online", "db")
+        proposed = "quorate resource delete 'postgres'"
+        scenario.until("a way is proposed", lambda: proposed in str(scenario.ask("explain", "group", "db")), 60)
+        scenario.cli(1, "group", "offline", "db", "--wait")
+        scenario.cli(1, "resource", "delete", "postgres")
+        scenario.cli(1, *create)
+        scenario.cli(1, "group", "online", "db", "--wait")

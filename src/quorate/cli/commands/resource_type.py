@@ -82,7 +82,7 @@ def show_type(session: Session, name: str) -> None:
     callback=not_empty,
     help="For a replicated type: how a client reads all numbers.",
 )
-@click.option("--rounds", type=click.IntRange(1), default=7, show_default=True, help="How often the replicas fail.")
+@click.option("--rounds", type=click.IntRange(1), default=8, show_default=True, help="How often the replicas fail.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Another seed chooses other nodes.")
 @local
 def check_type(
@@ -120,6 +120,7 @@ def check_type(
 
     from quorate.cli.terminal import say
     from quorate.model.problems import Refused, error, quoted
+    from quorate.model.resources.resource_type import complete_properties
     from quorate.resources import UnknownType, built_in_name, find_type
     from quorate.resources.own_types import TypeUnusable, load_from, types_folder
     from quorate.schema.resource_types import TypeCheck, TypeCheckResult
@@ -153,6 +154,7 @@ def check_type(
             say(f"{text} ...", err=True)
 
         if manifest.is_replicated:
+            complete_properties(manifest, given)  # refuse wrong properties before the machines start
             options = [word for one in properties for word in ("--set", one)]
             options += [word for one in secrets for word in ("--secret-file", one)]
             commands = ClientCommands(write=write, read=read)

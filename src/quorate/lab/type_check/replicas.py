@@ -22,6 +22,7 @@ from quorate.lab.cluster import Lab, can_use_namespaces, clear
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.model.base import LocalValue, decode, encode
+from quorate.model.problems import quoted
 from quorate.model.resources.resource_type import Manifest
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.objects import GroupView
@@ -33,12 +34,19 @@ WRITERS: Final = 4
 WRITE_LIMIT_S: Final = 10
 READY_LIMIT_S: Final = 120.0
 """The longest wait until clients can write again, or until all replicas are complete."""
+REACTION_S: Final = 5.0
+"""The time in which a cluster has usually reacted to the loss of a node."""
+RETURN_S: Final = 1.5
+"""The time in which a small replica has usually got the differences from the primary."""
 CHANGES: Final = 20
 """How many changes must be acknowledged after a failure."""
+FIRST_ATTEMPTS: Final = 3
+"""How often the first number is written at most. Nothing has failed yet at this time."""
+FIRST_READ_LIMIT_S: Final = 2.0
 
 _WRITE_EACH: Final = (
-    f'while read -r NUMBER; do export NUMBER; timeout {WRITE_LIMIT_S} sh -c "$1" >&2 && echo yes || {{ echo no; '
-    "sleep 0.1; }; done"
+    f'while read -r NUMBER; do export NUMBER; timeout {WRITE_LIMIT_S} sh -c "$1" >&2 </dev/null && echo yes || '
+    "{ echo no; sleep 0.1; }; done"
 )
 
 
@@ -93,6 +101,39 @@ class Clients:
                         self.acknowledged.add(number)
                         self._changed.notify_all()
 
+    def try_commands(self) -> None:
+        """Write one number and read it, while the database works. Raise LabError if a command does not do its work."""
+        number = self._write_one()
+        if number not in self._read(FIRST_READ_LIMIT_S):
+            problem = f"it does not print the number {number}, which --write has written"
+            raise LabError("check_client_failed", option="--read", problem=problem)
+
+    def _write_one(self) -> int:
+        """Write one number, and return it. Raise LabError if the command fails again and again."""
+        problem = ""
+        for number in itertools.islice(self._numbers, FIRST_ATTEMPTS):
+            done = self._run(f'NUMBER={number} timeout {WRITE_LIMIT_S} sh -c "$1"', "sh", self._commands.write)
+            if done.returncode == 0:
+                return number
+            problem = backends.error_text(done)
+        raise LabError("check_client_failed", option="--write", problem=problem)
+
+    def _run(self, *words: str) -> subprocess.CompletedProcess[str]:
+        command = self._command(*words)
+        return subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
+
+    def _read(self, limit_s: float) -> set[int]:
+        """Return the numbers that the database has. Repeat a command that fails for `limit_s`, then raise LabError."""
+        deadline_s = time.monotonic() + limit_s
+        while (done := self._run(self._commands.read)).returncode != 0:
+            if time.monotonic() > deadline_s:
+                raise LabError("check_client_failed", option="--read", problem=backends.error_text(done))
+            time.sleep(0.2)
+        words = done.stdout.split()
+        if other := next((word for word in words if not word.isdecimal()), ""):
+            raise LabError("check_client_failed", option="--read", problem=f"it prints {quoted(other)}, not a number")
+        return {int(word) for word in words}
+
     def can_write(self) -> bool:
         """Wait until more changes are acknowledged. Return False if that takes too long."""
         with self._changed:
@@ -103,15 +144,7 @@ class Clients:
         """Return the acknowledged numbers that the present primary does not have. Raise LabError."""
         with self._changed:
             acknowledged = set(self.acknowledged)
-        deadline_s = time.monotonic() + READY_LIMIT_S
-        while True:
-            words = self._command(self._commands.read)
-            done = subprocess.run(words, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
-            if done.returncode == 0:
-                return acknowledged - {int(word) for word in done.stdout.split()}
-            if time.monotonic() > deadline_s:
-                raise LabError("lab_program_failed", command=self._commands.read, problem=backends.error_text(done))
-            time.sleep(0.2)
+        return acknowledged - self._read(READY_LIMIT_S)
 
 
 class ReplicaTrial:
@@ -200,8 +233,9 @@ class ReplicaTrial:
     @contextlib.contextmanager
     def _loss_of_two(self) -> Iterator[None]:
         lost = self._others("")[1:]
-        for name in lost:
-            self._lab.power_off(name)
+        self._lab.power_off(lost[0])
+        time.sleep(self._choose.uniform(0.0, REACTION_S))  # before, while or after the cluster reacts
+        self._lab.power_off(lost[1])
         self._choose.shuffle(lost)
         for name in lost:
             self._lab.power_on(name, PROGRAM)
@@ -211,11 +245,17 @@ class ReplicaTrial:
     def _loss_during_return(self) -> Iterator[None]:
         former = self._owner()
         self._lab.power_off(former)
+        self._scenario.until("another node has the group", lambda: self._owner() != former, READY_LIMIT_S)
         present = self._owner()
         self._lab.power_on(former, PROGRAM)
+        self._scenario.until("the former primary is back", lambda: self._is_up(former), READY_LIMIT_S, eager=True)
+        time.sleep(self._choose.uniform(0.0, RETURN_S))
         self._lab.power_off(present)
         self._lab.power_on(present, PROGRAM)
         yield
+
+    def _is_up(self, node: str) -> bool:
+        return self._scenario.ask("node", "show", node)["state"] == "up"
 
 
 def check_replicas(
@@ -250,7 +290,10 @@ def check_replicas(
         scenario.cli(1, "resource", "create", "address", "--group", GROUP, *address)
         scenario.cli(1, "resource", "create", "replicas", "--group", GROUP, "--type", manifest.name, *options)
         scenario.cli(1, "group", "online", GROUP, "--wait")
-        with Clients(lab, commands, ADDRESS) as clients:
+        clients = Clients(lab, commands, ADDRESS)
+        say("trying the commands of the clients")
+        clients.try_commands()
+        with clients:
             trial = ReplicaTrial(scenario, GROUP, random.Random(seed))
             return let_fail(trial, clients, rounds, say)
     finally:

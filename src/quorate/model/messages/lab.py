@@ -91,6 +91,11 @@ PROBLEMS: Final[Messages] = {
         "programs with your rights.",
         remedy="use the lab as the user who created it; if nobody needs the folder, delete it as root",
     ),
+    "check_client_failed": Message(
+        "the command of {option:--write} does not work: {problem}",
+        cause="The check uses this command as a client. Without it, the check cannot find lost changes.",
+        remedy="correct the command; docs/howto/write-a-replicated-type.md describes what it must do",
+    ),
     "lab_program_failed": Message(
         "{command} failed: {problem}",
         cause="The lab uses the programs ip, nft and mount to build its networks and folders.",
