@@ -247,7 +247,12 @@ async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Rep
     await ask(1, "ALTER SYSTEM SET max_connections = 4")
     await first.terminate()
     await first.online()
-    busy = [asyncio.create_task(ask(1, "SELECT pg_sleep(600)")) for _ in range(3)]
+
+    async def use_a_connection() -> None:
+        while "too many clients" in await ask(1, "SELECT pg_sleep(600)"):
+            pass  # the client below had the last connection for a moment
+
+    busy = [asyncio.create_task(use_a_connection()) for _ in range(3)]
     while "too many clients" not in await ask(1, "SELECT 1"):
         pass
     assert await first.looks_alive()
