@@ -82,6 +82,8 @@ class Database(ABC):
         for machine in lab.plan.node_machines:
             if not lab.backend.is_on(machine):
                 self._switch_on(machine.name)
+        if act == self.crash:
+            self._forget_failures()
         self._until_whole()
         with probing(lab, f"{self._hosts}:5432", self._record, program=database_prober.__name__):
             time.sleep(1.0)
@@ -91,6 +93,9 @@ class Database(ABC):
             self._scenario.until("commits are acknowledged again", lambda: self._works_since(acted_s), LIMIT_S)
             time.sleep(1.0)
         return 1000 * database_prober.longest_pause_s(database_prober.read(self._record), began_s)
+
+    def _forget_failures(self) -> None:  # noqa: B027 - only some cluster programs count failures
+        """Let the next crash be a first one."""
 
     def _works_since(self, acted_s: float) -> bool:
         """Return True if commits are acknowledged now, and the fault was at least a second ago."""
@@ -153,6 +158,12 @@ class Quorate(Database):
     @override
     def _owner(self) -> str:
         return str(self._scenario.ask("group", "show", "db")["owner"])
+
+    @override
+    def _forget_failures(self) -> None:
+        """Reset the count of restarts. The restart policy delays the second restart by 0.5 s, and later ones more."""
+        for verb in ("offline", "online"):
+            self._scenario.cli(1, "group", verb, "db", "--wait")
 
     @override
     def _switch_on(self, node: str) -> None:
