@@ -105,7 +105,7 @@ def create_resource(
     problems += faults or _retry_problems(_PERIODS | values)
     problems += _action_problems(manifest, values) if manifest is not None else []
     problems += _loss_problems(manifest, values.get("acceptable_loss", "none")) if manifest is not None else []
-    problems += _replica_warnings(manifest, values) if manifest is not None else []
+    problems += _replica_warnings(manifest, values) if manifest is not None and not faults else []
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners")
     expression: Expression = ()
     after: tuple[str, ...] = ()
@@ -170,7 +170,8 @@ def change_resource(
     problems += faults or _retry_problems({name: getattr(spec, name) for name in _PERIODS} | values)
     problems += _action_problems(manifest, values) if manifest is not None else []
     loss = values.get("acceptable_loss", spec.acceptable_loss)
-    problems += [*_loss_problems(manifest, loss), *_replica_warnings(manifest, values)] if manifest is not None else []
+    problems += _loss_problems(manifest, loss) if manifest is not None else []
+    problems += _replica_warnings(manifest, values) if manifest is not None and not faults else []
     expression = spec.depends_on
     if request.depends_on is not None:
         expression = read_dependency(view, request.depends_on, spec.group, spec.id, spec.name, problems)
