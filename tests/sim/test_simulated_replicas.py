@@ -11,16 +11,17 @@ from quorate.sim.replication.database import ReplicatedDatabase
 from quorate.sim.replication.rules import Broke, Broken
 
 BLOCK = 100
-CAUGHT_WITHIN = 3000
+CAUGHT_WITHIN = 5000
 NOTICED_BY = {
-    Broken.NO_SEALS: 61,
+    Broken.NO_SEALS: 250,
     Broken.SEAL_IN_MEMORY: 430,
     Broken.OLD_GENERATIONS: 239,
     Broken.REBUILD_AT_ONCE: 595,
     Broken.NO_GUARD: 192,
+    Broken.GIVEN_UP_COUNTS: 2691,
     Broken.PROOF_FOR_THE_OWNER_ALONE: 155,
     Broken.OTHERS_COUNT_AFTER_LOSS: 61,
-    Broken.ANY_ANSWER_AFTER_LOSS: 38,
+    Broken.ANY_ANSWER_AFTER_LOSS: 1406,
 }
 """Seeds that showed the fault before. They run first; if they do not show it any more, all seeds run."""
 
@@ -47,5 +48,6 @@ def test_simulation_notices_each_rule_that_is_left_out(broken: Broken) -> None:
         try:
             ReplicatedDatabase(seed, broken).run()
         except Broke:
+            ReplicatedDatabase(seed).run()  # with all rules, the same seed finds no fault
             return
     pytest.fail(f"{CAUGHT_WITHIN} seeds have not noticed: {broken.value}")

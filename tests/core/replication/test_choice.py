@@ -2,7 +2,14 @@
 
 from __future__ import annotations
 
-from quorate.core.replication.choice import MissingAnswers, answers, missing_answers, newest, with_new_primary
+from quorate.core.replication.choice import (
+    MissingAnswers,
+    answers,
+    missing_answers,
+    newest,
+    with_new_primary,
+    without_given_up,
+)
 from quorate.model.resources.replication import (
     DurabilityRecord,
     Position,
@@ -72,3 +79,10 @@ def test_replica_that_has_less_than_it_reported_does_not_count() -> None:
     """The disk of B was put back to an older copy."""
     fact = ReplicaFact(incarnation="b", number=5, data="data", position=at(3, 80), highest=at(3, 100), complete=True)
     assert answers({B: fact}, record(any_one_of(A, B)), 5) == {}
+
+
+def test_replica_whose_changes_were_given_up_is_not_chosen_for_its_generation() -> None:
+    """The group went on with the older data of A, but A has not written yet. B returns with given up changes."""
+    positions = {A: at(1, 9), B: at(2, 5), C: at(1, 12)}
+    assert without_given_up(record(any_one_of(A)), positions) == {A: at(1, 9), C: at(1, 12)}
+    assert without_given_up(record(any_one_of(A, B)), positions) == positions

@@ -31,7 +31,7 @@ from quorate.core.failover.replica_answers import (
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.choose import choose, objection, place
 from quorate.core.placement.state import PlacementState
-from quorate.core.replication.choice import newest, with_new_primary
+from quorate.core.replication.choice import newest, with_new_primary, without_given_up
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
@@ -112,7 +112,8 @@ def _with_newest_replica(
 
     `accepted` says who has accepted the loss of changes. It is None if no change is lost.
     """
-    view, positions = placement_state.view, found.positions
+    view = placement_state.view
+    positions = found.positions if accepted is not None else without_given_up(found.record, found.positions)
     top = max(positions.values())
     against = {node: objection(placement_state, group, node) for node, position in positions.items() if position == top}
     able = {node: top for node, reason in against.items() if reason is None}

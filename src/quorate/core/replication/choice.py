@@ -57,6 +57,16 @@ def missing_answers(record: ReplicationRecord, positions: Mapping[int, Position]
     return tuple(missing)
 
 
+def without_given_up(record: ReplicationRecord, positions: Mapping[int, Position]) -> dict[int, Position]:
+    """Return the answers without the replicas whose changes may have been given up. No answer must be missing.
+
+    After accepted losses, a replica that returns can have a higher generation than the data with which the group went
+    on. The replicas that the records name have every acknowledged change, so no higher generation is needed.
+    """
+    highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)
+    return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}
+
+
 def newest(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
     """Return the node whose replica has the most changes. `preferred` decides between nodes with equally many."""
     top = max(positions.values())

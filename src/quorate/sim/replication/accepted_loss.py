@@ -69,13 +69,14 @@ class AcceptableLoss:
     def lost_with(self, assignment: Assignment, owner: Node, acknowledged: set[int]) -> set[int]:
         """Return the changes that are lost by an assignment that was just written.
 
-        Raises Broke if a replica that has answered has one of them.
+        Raises Broke if a replica that has answered has one of them. That holds only for the first loss: afterwards,
+        the replicas can have different histories, and only one of them can go on.
         """
         answered = next((changes for made, changes in self._choices if made is assignment), None)
         if answered is None:
             return set()
-        self.number = assignment.number
+        is_first, self.number = not self.number, assignment.number
         lost = acknowledged - {change.id for change in owner.disk.log}
-        if needless := lost & answered:
+        if is_first and (needless := lost & answered):
             raise Broke(f"these changes were lost, although a replica with them has answered: {sorted(needless)}")
         return lost

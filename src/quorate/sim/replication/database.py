@@ -254,7 +254,8 @@ class ReplicatedDatabase:
             return
         made = replace(now, number=number + 1, phase="run", owner=owner, to=0)
         if after_loss and self.acceptable is not None:
-            self.acceptable.chosen(made, (self.nodes[node] for node in positions))
+            unchanged = () if self.counts["disk put back"] else positions  # else a disk can differ from its report
+            self.acceptable.chosen(made, (self.nodes[node] for node in unchanged))
         self._commit(
             view,
             ("assignment", "replication"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from enum import Enum
 
-from quorate.core.replication.choice import answers, missing_answers, newest, with_new_primary
+from quorate.core.replication.choice import answers, missing_answers, newest, with_new_primary, without_given_up
 from quorate.model.base import replace
 from quorate.model.resources.replication import Position, ReplicaFact, ReplicationRecord
 
@@ -33,6 +33,7 @@ class Broken(Enum):
     )
     ACCEPTED_FOR_LATER = "an accepted loss also holds for later assignments"
     OTHERS_COUNT_AFTER_LOSS = "after an accepted loss, replicas count before they have caught up"
+    GIVEN_UP_COUNTS = "a replica whose changes were given up becomes primary because of its generation"
     ANY_ANSWER_AFTER_LOSS = "after a loss, the preferred replica becomes primary instead of the newest one"
 
     __hash__ = object.__hash__
@@ -66,6 +67,7 @@ class ChoiceRules:
             missing = ()
         if missing or not positions:
             return 0
+        positions = self._candidates(record, positions)
         if self.broken is Broken.NO_GENERATION:
             positions = {node: position[1:] for node, position in positions.items()}
         return newest(positions, preferred)
@@ -80,7 +82,11 @@ class ChoiceRules:
         self, record: ReplicationRecord, primary: int, positions: Mapping[int, Position], *, after_loss: bool
     ) -> ReplicationRecord:
         """Return the record that makes this node the primary."""
+        positions = positions if after_loss else self._candidates(record, positions)
         made = with_new_primary(record, primary, positions, after_loss=after_loss)
         if after_loss and self.broken is Broken.OTHERS_COUNT_AFTER_LOSS:
             return replace(made, durability=made.durability[-1:])
         return made
+
+    def _candidates(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
+        return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_given_up(record, positions)
