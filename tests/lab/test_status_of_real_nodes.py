@@ -355,8 +355,9 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
     solve(cluster, "eviction_waits_for_group")
     fault(cluster).unlink()
     until("node3 is evicted", lambda: state(cluster, "node3") == "", LIMIT_S)
-    for node in ("node1", "node2"):
-        cluster.scenario.cli(1, "node", "resume", node)
+    recipe = cluster.lab.recipe(lambda _: None, PROGRAM)
+    for node in ("node1", "node2"):  # two voters have no majority while one of them restarts with new keys
+        recipe.run_with_retries(cluster.lab.machine(1), "node", "resume", node)
     machine = cluster.lab.machine("node3")
     until(
         "its machine has ended", lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)), LIMIT_S

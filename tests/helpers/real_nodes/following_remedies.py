@@ -68,9 +68,16 @@ def solve(
     `by_hand` does the part of the remedy that no command can do, for example the repair of a cable. `way` is the number
     of the chosen way. Return everything that the administrator has read.
     """
-    until(f"the status shows {code}", lambda: problem(cluster, code, asked) is not None, LIMIT_S)
-    remedy = problem(cluster, code, asked)
-    assert remedy, f"{code} has no remedy, or was gone at once"
+    seen: list[str | None] = [None]
+
+    def is_shown_twice() -> bool:
+        """A group that fails on one node after the other shows a problem for a moment each time."""
+        seen.append(problem(cluster, code, asked))
+        return None not in seen[-2:]
+
+    until(f"the status shows {code}", is_shown_twice, LIMIT_S)
+    remedy = seen[-1]
+    assert remedy, f"{code} has no remedy"
     ways, read = ways_in(remedy), [remedy]
     for command in commands_in(remedy):
         if READ_ONLY.match(command.words):
