@@ -25,7 +25,7 @@ from typing import Final
 import comparison
 from comparison import Run
 from figures import LEFT_OUT, MISSED, REPORT, Figure
-from quorate.model.base import decode
+from quorate.model.base import Damaged, decode
 from quorate.output.render import plain_lines
 
 FOLDER: Final = Path(__file__).parent
@@ -93,10 +93,19 @@ def main() -> int:
     chosen = [one for one in BENCHMARKS if one.name in options.benchmarks or not options.benchmarks]
     commands = {command: one.limit_min for one in chosen for command in one.commands(quick=options.quick)}
     figures, failures, left_out = dict[str, list[Figure]](), dict[str, str](), dict[str, str]()
+    try:
+        kept = comparison.read(RESULTS)
+    except Damaged as problem:
+        print(f"a kept run cannot be read: {problem}; restore the file with git, or delete it", file=sys.stderr)
+        return 2
     if (load := os.getloadavg()[0]) > BUSY * (os.cpu_count() or 1):
         print(f"Other programs use this machine (load {load:.1f}), so that times are longer than they should be.")
+        if options.keep:
+            print("Such figures cannot be kept. Wait until the machine is quiet, or leave out --keep.", file=sys.stderr)
+            return 2
     # A background shell lets its programs ignore SIGINT. With a handler here, the benchmarks react to the signal.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+    for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(ending, interrupt_once)
     for number, (command, limit_min) in enumerate(commands.items(), 1):
         print(f"{number:>2}/{len(commands)}  {command} (at most {limit_min:g} min) ...", end=" ", flush=True)
         began_s = time.monotonic()
@@ -115,12 +124,21 @@ def main() -> int:
         if problem:
             failures[command] = problem.splitlines()[0]
             print(problem, flush=True)
-    machine, kept = this_machine(), comparison.read(RESULTS)
+    machine = this_machine()
     compared = [comparison.compare(one, command, machine, kept) for command in figures for one in figures[command]]
     print("", *plain_lines(comparison.page(compared, failures, left_out)), sep="\n")
-    if options.keep:
+    if options.keep and not any(figures.values()):
+        print("\nnothing was kept, because nothing was measured")
+    elif options.keep:
         print(f"\nkept in {comparison.write(RESULTS, run_to_keep(machine, figures))}")
     return int(bool(failures) or any(one.is_clearly_worse for one in compared))
+
+
+def interrupt_once(*_: object) -> None:
+    """Interrupt this program. Ignore further signals, so that it waits until the benchmark has removed its lab."""
+    for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(ending, signal.SIG_IGN)
+    raise KeyboardInterrupt
 
 
 def arguments() -> argparse.Namespace:

@@ -86,8 +86,8 @@ def compare(figure: Figure, command: str, machine: str, kept: Iterable[Run]) -> 
 
 def _difference(run: Run, former: str, command: str, machine: str) -> str:
     if run.machine != machine:
-        return f"other machine: {run.machine}"
-    return f"other options: {former}" if former != command else ""
+        return "other machine"
+    return "other options" if former != command else ""
 
 
 def _side_by_side(comparisons: Iterable[Comparison]) -> list[Comparison]:
@@ -99,7 +99,7 @@ def _side_by_side(comparisons: Iterable[Comparison]) -> list[Comparison]:
 
 
 def page(comparisons: Sequence[Comparison], failures: Mapping[str, str], left_out: Mapping[str, str]) -> Page:
-    """Return the table of all figures, those that got clearly worse, and the benchmarks that are missing or failed."""
+    """Return the table of all figures, those that miss their target or got worse, and what is missing or failed."""
     rows = tuple(
         (
             one.figure.name,
@@ -116,9 +116,15 @@ def page(comparisons: Sequence[Comparison], failures: Mapping[str, str], left_ou
         for one in comparisons
         if one.is_clearly_worse and one.last is not None
     )
+    missed = tuple(
+        f"{one.name}: {shown(one.value, one.unit)}, target: {one.target_text}"
+        for one in (compared.figure for compared in comparisons)
+        if not one.is_met
+    )
     failed = tuple(f"{command}: {problem}" for command, problem in failures.items())
     missing = tuple(f"{command}: {reason}" for command, reason in left_out.items())
     sections = [Section(table=Table(("figure", "value", "target", "met", "last", "change"), rows))]
+    sections += [Section("Targets that were missed", sentences=missed)] if missed else []
     sections += [Section("Clearly worse than in the last kept run", sentences=worse)] if worse else []
     sections += [Section("Benchmarks that were left out", sentences=missing)] if missing else []
     sections += [Section("Benchmarks that failed", sentences=failed)] if failed else []

@@ -19,6 +19,7 @@ from statistics import median
 
 from figures import exit_status, report
 from quorate.adapters.packet_filter import AddressGuard
+from quorate.adapters.process import kernel
 from quorate.programs import python_module
 from quorate.wire.host_channel import (
     Command,
@@ -34,7 +35,7 @@ from quorate.wire.host_channel import (
 )
 
 ROUNDS = 30
-INSIDE = "--inside"
+CLONE_NEWNET = 0x4000_0000
 
 
 class Service:
@@ -185,17 +186,9 @@ def inside() -> None:
 def main() -> None:
     if os.geteuid() != 0:
         raise SystemExit("bench/host_start.py needs network namespaces; run it as root")
-    if INSIDE in sys.argv:
-        inside()
-        sys.exit(exit_status())
-    name = f"qbench{os.getpid()}"
-    subprocess.run(["ip", "netns", "add", name], check=True)
-    try:
-        words = ["ip", "netns", "exec", name, sys.executable, __file__, INSIDE]
-        status = subprocess.run(words, check=False).returncode
-    finally:
-        subprocess.run(["ip", "netns", "del", name], check=True)
-    sys.exit(status)
+    kernel.unshare(CLONE_NEWNET)  # the namespace ends with this process
+    inside()
+    sys.exit(exit_status())
 
 
 if __name__ == "__main__":

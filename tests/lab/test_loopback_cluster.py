@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output, run_program
+from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output, run_program, shown
 from real_nodes.real_processes import priority_of
 from real_nodes.under_watch import until
 
@@ -259,6 +259,23 @@ def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(l
 
         until(f"{limit} is told", told, LIMIT_S)
     quorate_output(lab, 1, "group", "destroy", "small", "--yes")
+
+
+def test_resource_that_waits_for_its_restart_is_not_shown_as_given_up(lab: Lab) -> None:
+    quorate_output(lab, 1, "resource", "set", "sleeper", "--restart-delay-ms", "3600000")
+    for verb in ("offline", "online"):  # resets the count of restarts
+        quorate_output(lab, 1, "group", verb, "app", "--wait")
+    quorate_output(lab, 1, "resource", "fail", "sleeper")
+    until("the restart is planned", lambda: bool(shown(lab, "resource", "show", "sleeper")["restart_at"]), LIMIT_S)
+    assert shown(lab, "resource", "show", "sleeper")["restarts"] == 0
+    codes = {problem["code"] for problem in shown(lab, "cluster", "status")["problems"]}
+    assert ("group_waits_for_restart" in codes, "group_failed" in codes) == (True, False)
+    for words in (("group", "app"), ("resource", "sleeper")):
+        text = " ".join(quorate_output(lab, 1, "explain", *words).split())
+        assert ("restart 1 of 3, which is due in 3" in text, "restarted 1" in text) == (True, False), text
+    quorate_output(lab, 1, "resource", "set", "sleeper", "--restart-delay-ms", "0")
+    quorate_output(lab, 1, "group", "online", "app", "--wait")  # as `explain` proposes
+    assert not shown(lab, "resource", "show", "sleeper")["restart_at"]
 
 
 def test_lab_on_loopback_does_not_change_the_addresses_of_the_host(lab: Lab, host_addresses: str) -> None:

@@ -403,6 +403,7 @@ def _resource(resource: ResourceView) -> Page:
         ("restarts", str(resource.restarts)),
         ("failures", _failures(resource.failures)),
         *((("last failure", f"{resource.failed_at}: {resource.last_failure}"),) if resource.failed_at else ()),
+        *((("next restart", resource.restart_at),) if resource.restart_at else ()),
         *((("next attempt", resource.retry_at),) if resource.retry_at else ()),
         *((("last start took", seconds(resource.start_ms)),) if resource.start_ms else ()),
         *((("last stop took", seconds(resource.stop_ms)),) if resource.stop_ms else ()),

@@ -141,6 +141,8 @@ class ResourceView(Value, frozen=True, kw_only=True):
     """The time when the resource's owner saw the state change, or an empty text if that time is not known."""
     last_failure: str = ""
     failed_at: str = ""
+    restart_at: str = ""
+    """The time of the next restart if the resource has failed and waits for its restart delay, or an empty text."""
     retry_at: str = ""
     """The time of the next attempt to start the resource after all restarts failed.
 

@@ -44,7 +44,7 @@ def test_figures_are_compared_with_the_newest_run_of_the_same_machine_and_option
         write(folder, one)
     assert read(folder) == runs[::-1]
     assert compare(MOVE, "outages", "here", read(folder)) == Comparison(MOVE, 20.0)
-    assert compare(MOVE, "outages --runs 3", "here", read(folder)) == Comparison(MOVE, 40.0, "other machine: there")
+    assert compare(MOVE, "outages --runs 3", "here", read(folder)) == Comparison(MOVE, 40.0, "other machine")
 
 
 def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed() -> None:
@@ -55,7 +55,8 @@ def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed
         "planned move 50 ms at most 60 ms yes 30 ms +67 %",
         "idle 7.25 % at most 4 % NO - new",
     ]
-    assert lines[-5:] == [
+    assert lines[-8:] == [
+        *("Targets that were missed", "  - idle: 7.25 %, target: at most 4 %", ""),
         *("Clearly worse than in the last kept run", "  - planned move: 50 ms, before: 30 ms", ""),
         *("Benchmarks that failed", "  - cli: exit status 1"),
     ]

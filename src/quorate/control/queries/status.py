@@ -164,7 +164,10 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     for group in groups:
         if group.desired_state == "online" and group.state != "online" and group.resources:
             where, state = f"group.{group.name}", readable(group.state)
-            if group.state == "failed":
+            restarts = [one.restart_at for one in group.resources if one.state == "failed"]
+            if group.state == "failed" and restarts and all(restarts):
+                found.append(error("group_waits_for_restart", where=where, group=group.name, at=max(restarts)))
+            elif group.state == "failed":
                 found.append(error("group_failed", where=where, group=group.name))
             else:
                 found.append(warning("group_not_online", where=where, group=group.name, state=state))

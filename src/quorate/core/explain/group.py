@@ -17,7 +17,7 @@ from quorate.core.explain.remedies import (
     steps_to_get_coordinator,
     steps_without_replicas,
 )
-from quorate.core.explain.resource import missing_providers
+from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.failback import failback_obstacles
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
@@ -191,7 +191,7 @@ def _obstacles(
         state = fact.resources.get(resource.id) if fact is not None else None
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
-        sentence, steps = _explain_resource(view, group, resource, state, movable=movable)
+        sentence, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
         sentences.append(sentence)
         remedies += steps
         resource_steps[sentence] = steps
@@ -245,7 +245,13 @@ def _explain_failed_stops(
 
 
 def _explain_resource(
-    view: ClusterView, group: GroupSpec, resource: ResourceSpec, state: ResourceFact | None, *, movable: bool
+    view: ClusterView,
+    group: GroupSpec,
+    resource: ResourceSpec,
+    state: ResourceFact | None,
+    wall_s: float,
+    *,
+    movable: bool,
 ) -> tuple[str, tuple[str, ...]]:
     """Return why a resource is not online, and what would help."""
     if not should_be_online(resource, view.intent(group.id)):
@@ -266,6 +272,9 @@ def _explain_resource(
         sentence += "; it is on probation (never online with its present configuration), so it causes no failover"
         elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""
         steps = (f"correct the configuration of resource {resource.name}, then: {start}{elsewhere}",)
+    elif state.restart_at_s:
+        sentence += f"; it waits for {planned_restart(resource, state, wall_s)}"
+        steps = (f"wait for the restart, or start resource {resource.name} now: {start}",)
     elif state.exhausted or state.state == "failed":
         steps = (f"correct the cause of the failure of resource {resource.name}, then: {start}",)
     if state.exhausted and not resource.critical:
@@ -279,8 +288,8 @@ def _resource_words(view: ClusterView, name: str, resource: str, group: str, sta
     words = f"resource {name} is {state_words(state.state)}"
     if state.detail:
         words += f": {state.detail}"
-    if state.restarts:
-        words += f" (restarted {counted(state.restarts, 'time')})"
+    if state.restarts_made:
+        words += f" (restarted {counted(state.restarts_made, 'time')})"
     missing = missing_providers(view, view.resources_of[group][resource], view.fact(view.assignments[group].record))
     if missing:
         words += f", waiting for resource {missing}"

@@ -153,6 +153,8 @@ def _waits(
     start = start_wait(view, view.groups[resource.group].record, decision_time.wall_s)
     if start:
         sentences.append(start)
+    if state is not None and state.restart_at_s:
+        sentences.append(f"the delay before {planned_restart(resource, state, decision_time.wall_s)}")
     if state is not None and state.retry_at_s:
         sentences.append(
             f"the next try to start the resource, in {max(state.retry_at_s - decision_time.wall_s, 0):.0f} s"
@@ -162,6 +164,12 @@ def _waits(
             f"correct the cause, then start it and reset its counts: quorate resource online {resource.name!r}"
         )
     return sentences
+
+
+def planned_restart(resource: ResourceSpec, state: ResourceFact, wall_s: float) -> str:
+    """Return which restart of a failed resource is next, and when it is due."""
+    left_s = max(state.restart_at_s - wall_s, 0)
+    return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {left_s:.0f} s"
 
 
 def _if_it_fails(view: ClusterView, resource: ResourceSpec, state: ResourceFact | None) -> list[str]:

@@ -64,6 +64,9 @@ class ResourceRun(MutableState):
 
     If the wall time of the retry were calculated in every step, it would differ a little each time.
     """
+    restart_noted: float | None = None
+    """The restart whose wall time is in `restart_at_s`."""
+    restart_at_s: float = 0.0
     start_ms: int = 0
     stop_ms: int = 0
     starting_since: float | None = None
@@ -170,10 +173,14 @@ class ResourceRun(MutableState):
         if self.counts.retry_at != self.retry_noted:
             self.retry_noted = self.counts.retry_at
             self.retry_at_s = round(wall_s + self.retry_noted - now, 1) if self.retry_noted is not None else 0.0
+        if self.counts.restart_at != self.restart_noted:
+            due = self.restart_noted = self.counts.restart_at
+            self.restart_at_s = round(wall_s + due - now, 1) if due is not None and due > now else 0.0
         return ResourceFact(
             state=self.state,
             detail=self.detail,
             restarts=len(self.counts.restarts),
+            restart_at_s=self.restart_at_s,
             failures=self.failures,
             exhausted=self.counts.no_restart_reason in {"exhausted", "cannot"},
             retried=self.counts.retried,

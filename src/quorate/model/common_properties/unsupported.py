@@ -46,7 +46,7 @@ NOT_OFFERED: Final = (
     UnsupportedProperties("cluster", "ClusterUpgradeVersion", _OTHERWISE,
         "see functional_level; raise it with quorate cluster upgrade-level"),
     UnsupportedProperties("cluster", "ClusterLogSize LogResourceControls", _OTHERWISE,
-        "each log has at most 16 MiB, and its older part as much again"),
+        "a log above 16 MiB is moved to a second file within seconds"),
     UnsupportedProperties("cluster", "DatabaseReadWriteMode", _NOTHING,
         "a majority of the voters always stores each change; there is no other mode"),
     UnsupportedProperties("cluster", "DrainOnShutdown", _OTHERWISE,

@@ -93,6 +93,11 @@ PROBLEMS: Final[Messages] = {
         cause="The group is just starting or moving, or something prevents its start.",
         remedy="see why the group is not online: quorate explain group {group!q}",
     ),
+    "group_waits_for_restart": Message(
+        "group {group} has failed, and is restarted at {at}",
+        cause="A resource of the group has failed. The delay before a restart grows if the resource fails again.",
+        remedy="see why the group failed: quorate explain group {group!q}",
+    ),
     "heartbeats_blocked": Message(
         "{node!n} reaches the database, but does not receive the heartbeats of {senders}",
         cause=f"A firewall or a fault of the network blocks the heartbeats. {_HEARTBEATS_VITAL}",

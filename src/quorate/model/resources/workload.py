@@ -301,7 +301,9 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     state: ResourceState
     detail: str = ""
     restarts: int = 0
-    """The number of restarts on this node within the period."""
+    """The number of restarts on this node within the period, with the one that is planned."""
+    restart_at_s: float = 0.0
+    """The wall time of a restart that waits for its delay, never used for authority. 0.0 means that none waits."""
     failures: int = 0
     """The number of failures on this node since the counts were last cleared."""
     exhausted: bool = False
@@ -324,6 +326,11 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     """How long the last start of the resource took, on any node. 0: not known."""
     stop_ms: int = 0
     """How long the last stop of the resource took, on any node. 0: not known."""
+
+    @property
+    def restarts_made(self) -> int:
+        """The number of restarts on this node within the period, without one that waits for its delay."""
+        return self.restarts - bool(self.restart_at_s)
 
 
 class GroupFact(Value, frozen=True, kw_only=True):
