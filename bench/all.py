@@ -95,8 +95,8 @@ def main() -> int:
     figures, failures, left_out = dict[str, list[Figure]](), dict[str, str](), dict[str, str]()
     try:
         kept = comparison.read(RESULTS)
-    except Damaged as problem:
-        print(f"a kept run cannot be read: {problem}; restore the file with git, or delete it", file=sys.stderr)
+    except Damaged as damage:
+        print(f"a kept run cannot be read: {damage}; restore the file with git, or delete it", file=sys.stderr)
         return 2
     if (load := os.getloadavg()[0]) > BUSY * (os.cpu_count() or 1):
         print(f"Other programs use this machine (load {load:.1f}), so that times are longer than they should be.")

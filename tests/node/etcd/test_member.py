@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
 from in_memory.task_context import GivenContext, logged
+from servers.etcd_members import running_members
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.quorum.votes import MAX_VOTERS
@@ -17,6 +19,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Position
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember, archive_folder, member_name
+from quorate.sdk.overriding import override
 from quorate.wire.sentinel_channel import RunProcess
 
 
@@ -133,3 +136,34 @@ def test_only_the_newest_folders_of_removed_voting_members_are_kept(tmp_path: Pa
         assert not never_voted.exists()
     kept = sorted(int((path / "data").read_text()) for path in tmp_path.iterdir())
     assert kept == [6, 8, 10], "the newest of those that voted"
+
+
+@pytest.mark.etcd
+async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(tmp_path: Path) -> None:
+    asked_in, steps = list[int](), itertools.count(1)
+
+    class Counting(GivenContext):
+        step = 0
+
+        @override
+        async def rest(self, interval_s: float) -> None:
+            self.step = next(steps)
+            if self.step == 40:
+                self.view.apply(Position(1, 6), [])
+            if self.step == 41:
+                raise asyncio.CancelledError
+
+    def may_vote(_: object) -> bool:
+        asked_in.append(context.step)
+        return False
+
+    async def may_start() -> bool:
+        return True
+
+    with running_members(tmp_path, ["other"]) as members:
+        async with EtcdClient(members.client_urls("other")) as etcd_client:
+            context = Counting(root=tmp_path, etcd_client=etcd_client, settings=Settings(etcd="/opt/etcd"))
+            context.view.apply(Position(1, 5), [Change(f"{keys.SPEC_NODE}1", encode(spec(1, votes=0)), 5)])
+            with pytest.raises(asyncio.CancelledError):
+                await LocalMember(context, may_vote, may_start, lambda: None).run()
+    assert asked_in == [*range(9), 29, 40]

@@ -39,6 +39,11 @@ A learner needs about that long to get all data. etcd changes its members only a
 5 s.
 """
 
+EAGER_CHECKS = 10
+SELDOM_EVERY = 30
+"""A node that gets no vote checks `EAGER_CHECKS` times after each change of the database, and then only in one of so
+many steps. Each check is an entry in the log of all members, and a cluster can have 57 such nodes."""
+
 ARCHIVED_KEPT = 3
 """How many data folders of removed members are kept. Each folder may be as large as the whole database."""
 
@@ -191,10 +196,12 @@ class LocalMember:
 
     async def run(self) -> None:
         """Get a vote for this node whenever the node has none and should have one. Never returns."""
-        message = ""
+        message, position, idle_steps, is_under_way = "", self._view.position, 0, False
         while True:
-            known, is_under_way = self._view.nodes.get(self._identity.node), False
-            if known is not None and (known.record.vote_pending or not known.record.votes):
+            idle_steps = 0 if is_under_way or position != self._view.position else idle_steps + 1
+            known, position, is_under_way = self._view.nodes.get(self._identity.node), self._view.position, False
+            is_due = idle_steps < EAGER_CHECKS or idle_steps % SELDOM_EVERY == 0
+            if is_due and known is not None and (known.record.vote_pending or not known.record.votes):
                 try:
                     waiting = await self._advance(known)
                     is_under_way = not waiting
