@@ -50,16 +50,16 @@ class Careless(Postgresql):
 '''
 
 
-@pytest.fixture
-def options(tmp_path: Path) -> tuple[str, ...]:
+@pytest.fixture(scope="module")
+def options(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, ...]:
     """The options with which the resource is created."""
-    password = tmp_path / "password"
+    password = tmp_path_factory.mktemp("secret") / "password"
     password.write_text("a secret of the replicas\n")
     access = ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
     return ("--secret-file", f"replication_password={password}", *access)
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def scenario(three_machines: Cluster, options: tuple[str, ...]) -> Iterator[Scenario]:
     """A cluster with a replicated database."""
     scenario = three_machines.scenario
@@ -93,6 +93,30 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
         read = backends.run(scenario.lab.backend, scenario.lab.machine("client"), words, limit_s=20, capture=True)
     assert read.stdout == "t|t\n", read.stderr
     assert [check.fault for check in checks] == ["", ""]
+
+
+def test_new_primary_goes_on_alone_if_no_replica_can_follow_it(scenario: Scenario) -> None:
+    target = "node2" if primary_of(scenario) != "node2" else "node3"
+
+    def filter_packets(rules: str) -> None:
+        backends.run(scenario.lab.backend, scenario.lab.machine(target), ("nft", rules)).check_returncode()
+
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    rule = f"ip daddr != {ADDRESS} tcp dport 5432 reject with tcp reset"
+    filter_packets(f"table ip test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}")
+    try:
+        scenario.cli(1, "group", "move", "db", "--to", target)
+        scenario.until(f"{target} is the primary", lambda: primary_of(scenario) == target, 50.0)
+    finally:
+        filter_packets("delete table ip test")
+    trial.wait_for_replicas()
+
+
+def primary_of(scenario: Scenario) -> object:
+    """Return the node on which the database is online; None if it is online nowhere."""
+    group = scenario.ask("group", "show", "db")
+    return group["owner"] if group["state"] == "online" else None
 
 
 @pytest.mark.soak

@@ -16,7 +16,7 @@ from typing import Final, Protocol
 from quorate.files.paths import write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.resource_host.type_calls import TypeCalls
-from quorate.sdk.replicated_type import Promotion, Replica, ReplicatedType
+from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicatedType
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
 REPORT_INTERVAL_S: Final = 1.0
@@ -73,6 +73,8 @@ class HostedReplica:
         self._follows = False
         self._since: tuple[int, ...] | None = None
         """The position since which `_setting` is in force. None if no primary runs here."""
+        self._last_report: ReplicaReport | None = None
+        self._is_not_followed = False
         self._task = asyncio.create_task(self._run(), name=f"replica {resource_id}")
 
     def take(self, step: ReplicaStep) -> None:
@@ -83,8 +85,14 @@ class HostedReplica:
     async def promote(self, promotion: Promotion, number: int, online: Callable[[], Awaitable[None]]) -> None:
         """Begin as primary under the assignment `number`. `online` is the function of the resource type."""
         self._remember(replace(self._remembered, number=number))
-        self._type.promotion, self._step = promotion, None
-        await online()
+        self._type.promotion, self._step, self._is_not_followed = promotion, None, False
+        try:
+            await online()
+        except MembersDoNotFollow:
+            self._is_not_followed = True
+            if self._last_report is not None:  # the service must know this before it orders the restart
+                self._host.report_replica(replace(self._last_report, is_not_followed=True))
+            raise
         position = await self._type.position()
         self._setting, self._since = (promotion.members, promotion.copies), position.order if position else ()
         self._changed.set()
@@ -125,7 +133,7 @@ class HostedReplica:
     async def _call(self, step: ReplicaStep) -> None:
         if step.number < self._remembered.number:
             return  # the replica has seen a newer assignment, perhaps while this step waited
-        primary = Replica(step.primary, step.address)
+        primary, self._is_not_followed = Replica(step.primary, step.address), False
         match step.action:
             case "create":
                 await self._type.create()
@@ -179,18 +187,18 @@ class HostedReplica:
             position, fits, followers = None, True, {}
         if position is not None and self._remembered.complete:
             self._remember(replace(self._remembered, data=position.data))
-        self._host.report_replica(
-            ReplicaReport(
-                resource_id=self._resource_id,
-                number=self._remembered.number,
-                data=position.data if position else self._remembered.data,
-                position=position.order if position else None,
-                complete=self._remembered.complete and (position is not None or fits),
-                fits=fits,
-                members=self._setting[0],
-                copies=self._setting[1],
-                order=self._order,
-                since=self._since if primary else None,
-                followers=followers,
-            )
+        self._last_report = ReplicaReport(
+            resource_id=self._resource_id,
+            number=self._remembered.number,
+            data=position.data if position else self._remembered.data,
+            position=position.order if position else None,
+            complete=self._remembered.complete and (position is not None or fits),
+            fits=fits,
+            members=self._setting[0],
+            copies=self._setting[1],
+            order=self._order,
+            since=self._since if primary else None,
+            followers=followers,
+            is_not_followed=self._is_not_followed,
         )
+        self._host.report_replica(self._last_report)

@@ -26,7 +26,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from quorate.sdk.resource_type import ResourceType
+from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
 
 class Replica(msgspec.Struct, frozen=True):
@@ -58,13 +58,22 @@ class ReplicaPosition(msgspec.Struct, frozen=True):
     """The place of the newest change. It begins with the generation, and later changes have a higher value."""
 
 
+class MembersDoNotFollow(ResourceFailed):
+    """Raised by `online` if the new primary works, but too few members of its promotion follow it.
+
+    A member may need a new copy first, and it gets none while the primary relies on it. So the cluster records that the
+    primary goes on alone, and calls `online` again with a promotion without members.
+    """
+
+
 class ReplicatedType(ResourceType):
     """The base class of resource types with one primary, and with replicas that stand by on other nodes.
 
     `online` promotes the replica of this node. After a crash of the primary's processes, `online` starts them again as
     primary. It returns only when the primary works by the setting in `promotion`. If `promotion.copies` is not 0,
     clients must not see changes of earlier generations before enough members also have a change of the new generation.
-    Otherwise such a change could still be lost after a client has seen it.
+    Otherwise such a change could still be lost after a client has seen it. If the members do not follow within some
+    seconds, `online` raises `MembersDoNotFollow`.
 
     `offline` stops the primary cleanly, after the replicas that follow it have received everything. `terminate` ends
     all processes of the replica at once, also if it stands by.

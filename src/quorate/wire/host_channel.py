@@ -287,6 +287,8 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     since: tuple[int, ...] | None = None
     """The position since which the primary acknowledges changes by `members` and `copies`. None: no primary runs."""
     followers: dict[str, tuple[int, ...]] = {}
+    is_not_followed: bool = False
+    """True if the last start as primary has failed, because its members did not follow."""
 
 
 class ControlAnswer(_Message, frozen=True, tag="control_answer"):

@@ -93,8 +93,6 @@ def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
     spec = replicated_resource(view, now.group)
     if spec is None or now.owner not in nodes_that_lost_data(view, spec):
         return None
-    if not view.replicas[spec.id][now.owner].record.data:
-        return None  # the owner has just created the data, and has not reported them yet
     return Reason(code="replica_data_lost", node=now.owner, subject=spec.name)
 
 

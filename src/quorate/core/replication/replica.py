@@ -28,6 +28,8 @@ class ReplicaState(LocalValue):
     """The number of the last order to use another setting that the primary has confirmed."""
     followers: Mapping[int, Position] = {}
     """The position of each replica that follows this primary, by node."""
+    is_not_followed: bool = False
+    """True if the last start as primary has failed, because its members did not follow."""
 
 
 class Seal(LocalValue, kw_only=True):

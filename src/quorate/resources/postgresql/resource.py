@@ -31,7 +31,7 @@ from quorate.resources.postgresql.session import QueryFailed, Row
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.program_checks import check_program
 from quorate.sdk.overriding import override
-from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
+from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
     CannotComeOnlineHere,
@@ -41,6 +41,8 @@ from quorate.sdk.resource_type import (
 
 MEMBERS_LIMIT_S: Final = 60.0
 """The longest time in which the members must get the first change of a new primary."""
+CONNECT_LIMIT_S: Final = 5.0
+"""The longest time in which a new primary waits while too few members are connected to it."""
 READY_LIMIT_S: Final = 2.0
 """How long `stand_by` waits for the server and for the primary. What takes longer goes on afterwards."""
 QUICK_LIMIT_S: Final = 2.0
@@ -337,15 +339,18 @@ class Postgresql(ReplicatedType):
 
     async def _wait_for_members(self, members: tuple[str, ...], copies: int, end: int) -> None:
         """Wait until `copies` of these nodes have the log of the new primary up to `end`."""
-        nodes, deadline_s = ", ".join(members), asyncio.get_running_loop().time() + MEMBERS_LIMIT_S
+        nodes, now = ", ".join(members), asyncio.get_running_loop().time
+        began_s = connected_s = now()
         while copies:
             self.context.report_progress(f"waiting until {copies} of the nodes {nodes} follow")
             ((count,),) = await self._server.query(*statements.wait_for_members(members, copies, end))
             if int(count) >= copies:
                 return
-            if asyncio.get_running_loop().time() > deadline_s:
-                raise ResourceFailed(
-                    f"the new primary waits for {copies} of the nodes {nodes}, but they do not follow it"
+            if len(await self._server.query(statements.connected(members))) >= copies:
+                connected_s = now()
+            if now() > min(began_s + MEMBERS_LIMIT_S, connected_s + CONNECT_LIMIT_S):
+                raise MembersDoNotFollow(
+                    f"no replica follows the new primary (it waited for {nodes}); it starts again alone"
                 )
 
     @override

@@ -115,6 +115,12 @@ END LOOP; END $$""",
     )
 
 
+def connected(members: tuple[str, ...]) -> str:
+    """Return the question which of these nodes receive the log, also if they have a backlog."""
+    return f"""SELECT DISTINCT application_name FROM pg_stat_replication
+WHERE usename = '{ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
+
+
 def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
     """Return statements that let the commits go on which have waited while the setting named nobody.
 

@@ -79,6 +79,7 @@ class Replicas:
             known is None
             or state is None
             or not may_lead(self._node, known.record, self._fact(spec, state, incarnation))
+            or self._waits_in_vain(known.record, state)  # the record that it goes on alone is written first
         ):
             return None
         return Promotion(generation=known.record.generation, setting=known.record.durability[-1].setting)
@@ -135,7 +136,7 @@ class Replicas:
         if leads and known is None:
             if not state.complete:
                 yield Create()
-            elif state.is_exact:
+            elif state.is_exact and self._has_reported(spec.id, state.data):
                 yield self._first_record(state)
         elif leads and known is not None and state.in_force is not None:
             followers, ordered = self._followers(spec, known.record, state), self._unconfirmed(spec.id, state)
@@ -146,7 +147,7 @@ class Replicas:
                     yield setting
                 case None:
                     pass
-        elif leads and known is not None and self._waits_in_vain(known.record):
+        elif leads and known is not None and self._waits_in_vain(known.record, state):
             yield replace(known.record, durability=(*known.record.durability, DurabilityRecord(primary=self._node)))
         elif not leads and known is not None and state.in_force is None:
             yield from self._as_standby(spec, assignment, known.record, state, incarnation)
@@ -180,11 +181,19 @@ class Replicas:
         number, setting = self._orders.get(resource, (-1, None))
         return Ordered(setting=setting) if state.order != number else None
 
-    def _waits_in_vain(self, record: ReplicationRecord) -> bool:
-        """Return True if a primary that starts waits for replicas whose nodes were all lost meanwhile."""
+    def _waits_in_vain(self, record: ReplicationRecord, state: ReplicaState) -> bool:
+        """Return True if a primary that starts relies on replicas that do not follow it, or whose nodes are all lost.
+
+        A primary that runs also goes on alone if no replica follows it.
+        """
         latest = record.durability[-1]
         lost = not any(node in self._view.authority.up() for node in latest.setting.members)
-        return latest.primary == self._node and latest.setting.copies > 0 and lost
+        return latest.primary == self._node and latest.setting.copies > 0 and (lost or state.is_not_followed)
+
+    def _has_reported(self, resource: str, data: str) -> bool:
+        """Return True if the database says that this node has these data. Otherwise they would count as lost."""
+        known = self._view.replicas.get(resource, {}).get(self._node)
+        return known is not None and known.record.is_intact(data)
 
     def _first_record(self, state: ReplicaState) -> ReplicationRecord:
         """Return the record of data that were just created, or that the first owner had before."""
