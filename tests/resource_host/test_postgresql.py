@@ -390,6 +390,64 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert await writers.lost(2) == set()
 
 
+def change(replica: Postgresql, password: str, **properties: PropertyValue) -> None:
+    """Change properties and the password, as the resource host does."""
+    assert isinstance(replica.context, MemoryContext)
+    replica.context.properties = {**replica.context.properties, **properties}
+    replica.context.secrets = {"replication_password": password}
+
+
+async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:
+    """Ask a standby what the resource host asks it, until a client gets this answer from the node."""
+    async with asyncio.timeout(3 * LIMIT_S):
+        while answer not in await ask(node, statement):
+            await replica.position()
+            assert await replica.fits()
+
+
+@pytest.mark.root
+async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    await first.create()
+    await replicas.promote(1, 1)
+    await second.rebuild(at(1))
+
+    async def restart_primary(table: str) -> None:
+        await first.offline()
+        await first.online()
+        await ask(1, f"CREATE TABLE {table} AS SELECT 'arrived' AS word")
+        await watch_until(second, 2, f"TABLE {table}", "arrived")
+
+    for replica in (first, second):
+        change(replica, "second password")
+    await restart_primary("after_password")
+
+    # The log needs a higher limit than the properties of the standby have.
+    change(first, "second password", settings=["shared_buffers=16MB", "max_connections=120"])
+    await restart_primary("after_higher_limit")
+    assert await ask(2, "SHOW max_connections") == "120\n"
+
+    # A standby with a lower limit can start, and uses this limit as primary.
+    access: PropertyValue = ["host template1 all all reject", "host all all 127.0.0.0/8 trust"]
+    for replica in (first, second):
+        change(replica, "third password", settings=["shared_buffers=16MB", "max_connections=30"], access=access)
+    await restart_primary("after_lower_limit")
+    await watch_until(second, 2, "\\connect template1", "rejects connection")
+    await first.offline()
+    await replicas.sealed_positions(2)
+    await replicas.promote(2, 2)
+    assert await ask(2, "SHOW max_connections") == "30\n"
+
+    await first.stand_by(at(2))
+    await watch_until(first, 1, "TABLE after_lower_limit", "arrived")
+    for node in (1, 2):
+        (replicas.folder / f"n{node}").rename(replicas.folder / f"away{node}")
+    assert (await first.position(), await first.fits()) == (None, False)
+    assert not await second.looks_alive()
+    with pytest.raises(ResourceFailed, match="are missing"):
+        await second.is_alive()
+
+
 @pytest.mark.root
 async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(replicas: Replicas) -> None:
     own, user = replicas.folder / "n1", pwd.getpwnam("postgres")

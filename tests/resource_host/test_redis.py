@@ -182,3 +182,28 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
     await wrong.open()
     with pytest.raises(CannotComeOnlineAnywhere, match="decides about appendonly"):
         await wrong.create()
+
+
+@pytest.mark.root
+async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: tuple[Redis, Redis, Redis]) -> None:
+    first, second, _ = replicas
+    contexts = [replica.context for replica in (first, second) if isinstance(replica.context, MemoryContext)]
+    for context in contexts:
+        context.secrets = {"password": "the former password"}
+    await first.create()
+    await promote(first, 1)
+    await second.rebuild(at(1))
+    await order_of(second)
+    for context in contexts:
+        context.properties, context.secrets = {**context.properties, "settings": ["maxmemory=1gb"]}, SECRETS
+    assert await second.position() is not None, "the standby runs on until the primary stops"
+    await first.offline()
+    await promote(first, 1)
+    await ask(1, "SET", "word", "arrived")
+    async with asyncio.timeout(LIMIT_S):
+        while await ask(2, "GET", "word") != "arrived":
+            await second.position()
+    assert await ask(2, "CONFIG", "GET", "maxmemory") == f"maxmemory\n{1 << 30}"
+
+    shutil.move(folder := second._server.settings.data_folder, f"{folder}-away")
+    assert (await second.position(), await second.fits()) == (None, False)

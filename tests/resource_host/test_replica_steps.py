@@ -145,3 +145,25 @@ async def test_replica_whose_data_are_missing_is_reported_as_incomplete(tmp_path
         await host.moved.wait()
     assert (host.replicas[-1].data, host.replicas[-1].complete) == ("data", False)
     await instance.close()
+
+
+async def test_former_primary_uses_the_properties_that_changed_while_it_was_online(tmp_path: Path) -> None:
+    host = QuietHost()
+    host.replica_folder = tmp_path
+    spec = Open("r", "t", "r", {})
+    instance = Instance(spec, Recording, {"port": 1}, host)
+    await instance.open()
+    assert isinstance(instance._type, Recording)
+    instance._type.may_continue.set()
+    instance.token, instance.promotion = 3, Promotion(1, (), 0)
+    instance.handle_event(phases.OnlineWanted())
+    await instance._type.leads.wait()
+    instance.change(spec, {"port": 2})
+    assert instance.properties == {"port": 1}
+    instance.handle_event(phases.EndWanted("moved"))
+    await instance.offline_event.wait()
+    assert instance.properties == {"port": 2}
+    instance.change(spec, {"port": 3})
+    instance.handle_event(phases.OnlineWanted())
+    assert instance.properties == {"port": 3}
+    await instance.close()

@@ -112,7 +112,7 @@ class Instance:
     def change(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
         """Take a changed specification of the resource.
 
-        New intervals are used at once, but new private properties only when the resource next comes online, unless the
+        New intervals are used at once, but new private properties only when the resource has stopped, unless the
         manifest says otherwise. The resource type gets a notice if the name, the group or the dependencies of the
         resource have changed.
         """
@@ -144,6 +144,7 @@ class Instance:
         if self.resource.phase in (phases.Phase.STOPPING, phases.Phase.TERMINATING):
             self.reports.announce_stop()
         if still:
+            self._use_waiting_properties()  # a replica runs on while its resource is offline
             self._forget_reports()
             self.offline_event.set()
         else:
@@ -239,6 +240,11 @@ class Instance:
                 words = f"more than {LOG_LINES[0]} log lines in {LOG_LINES[1]:g} s: the next ones are dropped"
                 self._resource_host.log(self.resource_id, "warning", words)
 
+    def _use_waiting_properties(self) -> None:
+        """Use the properties that were changed while the resource was not offline."""
+        if self._waiting_properties is not None:
+            (self.properties, self.secrets), self._waiting_properties = self._waiting_properties, None
+
     def _forget_reports(self) -> None:
         """Forget what the programs have reported, because they have ended."""
         if self.reports.uses_locks:
@@ -260,8 +266,7 @@ class Instance:
                 self._resource_host.report(self.state())
             case phases.CallOnline():
                 self._forget_reports()
-                if self._waiting_properties is not None:
-                    (self.properties, self.secrets), self._waiting_properties = self._waiting_properties, None
+                self._use_waiting_properties()
                 self._calls.spawn("online", self._pending(phases.Call.ONLINE, self._come_online, ReportedState.FAILED))
             case phases.CallOffline():
                 self._calls.spawn(

@@ -85,6 +85,12 @@ def refused_settings(settings: Settings) -> tuple[str, ...]:
     return tuple(name for name in names if name in OWN_SETTINGS)
 
 
+def fingerprint(settings: Settings) -> str:
+    """Return a short text that differs if a server with these properties has another configuration."""
+    values = (settings.port, settings.listen_addresses, settings.access, settings.settings, settings.preload)
+    return hashlib.sha256(repr(values).encode()).hexdigest()[:16]
+
+
 def main_file(settings: Settings, folder: str) -> str:
     """Return the text of the main configuration file. `folder` is the folder of all these files, and of the socket."""
     given = (entry.partition("=") for entry in settings.settings)
@@ -92,6 +98,7 @@ def main_file(settings: Settings, folder: str) -> str:
         **_DEFAULTS,
         **{name.strip(): value.strip() for name, _, value in given},
         **_FIXED,
+        "quorate.properties": fingerprint(settings),
         "hba_file": f"{folder}/{ACCESS}",
         "ident_file": f"{folder}/{USER_NAMES}",
         "unix_socket_directories": folder,

@@ -7,12 +7,13 @@ import contextlib
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, connection
+from quorate.resources.postgresql.configuration import MAIN, connection, fingerprint
 from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
 from quorate.resources.postgresql.server import PROGRAMS, Server, replication_password
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
-from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_SESSION
+from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_SESSION, FINGERPRINT
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
@@ -40,9 +41,19 @@ class Copies:
         except QueryFailed:
             return None
 
-    async def _ask(self, primary: Replica, *statements: str, limit_s: float) -> list[Row]:
+    async def has_other_properties(self, primary: Replica, wanted: Settings) -> bool:
+        """Return True if the primary answers at the wanted port, and runs with other properties than this replica."""
+        try:
+            rows = await self._ask(primary, FINGERPRINT, limit_s=ASK_LIMIT_S, settings=wanted)
+        except QueryFailed:
+            return False
+        return bool(rows) and rows[0][0] != fingerprint(self._server.settings)
+
+    async def _ask(
+        self, primary: Replica, *statements: str, limit_s: float, settings: Settings | None = None
+    ) -> list[Row]:
         password = await replication_password(self._context)
-        source = connection(primary, self._server.settings, str(self._folders.run), COPY_SESSION, password)
+        source = connection(primary, settings or self._server.settings, str(self._folders.run), COPY_SESSION, password)
         rows = list[Row]()
         try:
             async with asyncio.timeout(limit_s):

@@ -23,6 +23,15 @@ PRIMARY_IDENTITY: Final = """SELECT system_identifier,
 ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::integer FROM pg_control_system()"""
 """Two questions for the identity of the data, and the generation."""
 
+LIMITS: Final = {
+    "max_connections": "max_connections setting",
+    "max_locks_per_transaction": "max_locks_per_xact setting",
+    "max_prepared_transactions": "max_prepared_xacts setting",
+    "max_wal_senders": "max_wal_senders setting",
+    "max_worker_processes": "max_worker_processes setting",
+}
+"""The settings that must not be lower on a standby than in its log, with their names in pg_controldata."""
+
 _PAGE_BYTES: Final = 8192
 _PAGE_HEAD_BYTES: Final = 24
 _SEGMENT_HEAD_BYTES: Final = 40
@@ -80,6 +89,8 @@ class ControlData(LocalValue, kw_only=True):
     """True if the server was a primary that was stopped cleanly. Then its last entry is known."""
     end: int
     """The end of the last entry, if the server ended cleanly."""
+    limits: Mapping[str, int]
+    """The values of LIMITS that a standby needs to apply the log."""
 
     @property
     def position(self) -> ReplicaPosition | None:
@@ -98,6 +109,7 @@ def read_control_data(output: str) -> ControlData:
         generation=max(checkpoint, newest),
         has_checkpoint=checkpoint >= newest,
         was_standby="recovery" in state and state != "in crash recovery",
+        limits={name: int(values[label]) for name, label in LIMITS.items()},
         ended_cleanly=state == "shut down",
         end=_end_of_last_entry(log_place(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
     )

@@ -189,6 +189,7 @@ class Postgresql(ReplicatedType):
             if position is None or primary is None:
                 return False
             self._fits = primary.can_continue(position)
+            await self._setting.renew_password()  # the primary has just accepted it
         source = self._followed if self._fits else None
         wanted = replace(self._setting.current, primary=source, admits_clients=source is not None)
         if not self._setting.is_used(wanted):
@@ -241,6 +242,10 @@ class Postgresql(ReplicatedType):
             return None
         if self._misses_data and not self._server.running:
             await self.seal()
+        if self._stands_by and self._server.running and (reason := await self._reason_to_stop()):
+            self.context.log(f"stopping the standby, because {reason}")
+            self._sealed_at = None
+            await self._server.stop()
         if self._server.running:
             if self._is_primary:
                 return await self._log.end_of_primary()
@@ -254,6 +259,21 @@ class Postgresql(ReplicatedType):
         if self._sealed_at is None and (await self._folders.look(self._server.settings)).usable:
             return await self._stopped_position()
         return self._sealed_at
+
+    async def _reason_to_stop(self) -> str:
+        """Return why the running standby must start again, or an empty text.
+
+        Changed properties wait for the primary. So a value with which no server can start does not end the standbys.
+        """
+        if not (await self._folders.look(self._server.settings)).usable:
+            return "its data are missing"  # PostgreSQL itself notices that only after a minute
+        wanted, primary = self.read_settings(Settings), self._followed
+        is_changed = self._setting.needs_restart(wanted)
+        if is_changed and primary is not None and await self._copies.has_other_properties(primary, wanted):
+            return "the primary uses changed properties"
+        if self._sealed_at is None and await self._server.needs_higher_limits():
+            return "its log needs higher limits, such as max_connections"
+        return ""
 
     async def _stopped_position(self) -> ReplicaPosition | None:
         try:
@@ -285,9 +305,12 @@ class Postgresql(ReplicatedType):
         if not self._stands_by or self._setting.needs_restart(self.read_settings(Settings)):
             await self.offline()
         former = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
-        self._is_primary, self._stands_by, self._followed = True, False, None
         try:
-            await self._begin(promotion, former)
+            end = await self._promote(promotion.generation, former)
+            if self._server.raised_limits:  # only a server that starts as primary can lower them
+                await self.offline()
+                end = await self._promote(promotion.generation, await self._start_as(promotion))
+            await self._admit_clients(promotion.members, promotion.copies, end)
         except QueryFailed as problem:
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
 
@@ -314,9 +337,9 @@ class Postgresql(ReplicatedType):
         await wait_with_progress(self.context, "reading the log", self._server.wait_until_ready())
         return control.generation
 
-    async def _begin(self, promotion: Promotion, former: int) -> None:
-        """Promote the server, and admit clients when enough members have a change of the new generation."""
-        generation, members, copies = promotion.generation, promotion.members, promotion.copies
+    async def _promote(self, generation: int, former: int) -> int:
+        """Promote the server, which acknowledges nothing yet. Return the end of a change of the new generation."""
+        self._is_primary, self._stands_by, self._followed = True, False, None
         if former > generation:
             raise CannotComeOnlineAnywhere(
                 f"the database has the timeline {former}, so the generation {generation} is too low"
@@ -328,9 +351,12 @@ class Postgresql(ReplicatedType):
         salt = hashlib.sha256(self.context.resource_id.encode()).digest()[:16]
         check = password_check(await replication_password(self.context), salt)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas
-        end = await self._setting.hold_back(
+        return await self._setting.hold_back(
             statements.END_READERS, statements.promote(generation), *statements.prepare_role(check)
         )
+
+    async def _admit_clients(self, members: tuple[str, ...], copies: int, end: int) -> None:
+        """Admit clients when enough members have the log up to `end`."""
         await self._wait_for_members(members, copies, end)
         real = replace(self._setting.current, acknowledged_by=acknowledged_by(members, copies), admits_clients=True)
         await self._setting.load(real)
@@ -401,13 +427,15 @@ class Postgresql(ReplicatedType):
     async def looks_alive(self) -> bool:
         """Return True if the server accepts new clients, and its disk has room."""
         accepts = self._server.running and await self._server.accepts_clients(QUICK_LIMIT_S)
-        return accepts and not await self._disk.check()
+        return accepts and (await self._folders.look(self._server.settings)).usable and not await self._disk.check()
 
     @override
     async def is_alive(self) -> bool:
         """Return True if the server accepts new clients, and answers questions. `FullDisk` judges a full disk."""
         if not self._server.running:
             return False
+        if not (await self._folders.look(self._server.settings)).usable:
+            raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
         if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
         try:

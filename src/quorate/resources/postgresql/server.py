@@ -18,8 +18,9 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN, OWN_SETTINGS, stretched
 from quorate.resources.postgresql.main_process import accepts_clients, main_process
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import ControlData, read_control_data
+from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
+from quorate.resources.postgresql.statements import IS_PAUSED
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, ResourceFailed
 
@@ -41,6 +42,9 @@ sed -E -i "$decided" postgresql.auto.conf
 # Left by a promotion that did not happen: the server would look for these generations.
 for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break; rm "pg_wal/$file"; done
 "$@" </dev/null 2>&1 | sed -uE "$filter" &"""
+READ_SETTINGS: Final = f"""data=$1 file=$2; shift 2
+for name; do {PROGRAMS}/postgres -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
+"""Prints the configured value of each named setting. It also reads the file of ALTER SYSTEM."""
 DROPPED: Final = (
     "the database system is starting up",
     "waiting for WAL to become available",
@@ -75,6 +79,9 @@ class Server:
         """`folder` has the configuration files and the socket of the server."""
         self.settings = settings
         """The properties with which the server runs. They are replaced only while it is stopped."""
+        self.raised_limits: Mapping[str, int] = {}
+        """The settings that are higher than configured, because the server needed that to start as standby."""
+        self._limits: Mapping[str, int] = {}
         self._context = context
         self._folder = folder
         self._on_end = on_end
@@ -90,12 +97,14 @@ class Server:
 
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return at once. With `standby`, it changes nothing until it is promoted."""
+        self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
         await self.kill()
         settings = self.settings
         server = (f"{PROGRAMS}/postgres", "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
         filters = (f"/{'|'.join(DROPPED)}/d", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters)
-        words = ("/bin/sh", "-c", START, "sh", *arguments, *server)
+        raised = (f"--{name}={value}" for name, value in self.raised_limits.items())
+        words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *raised)
         self._ended.clear()
         end = await self._call(Program(arguments=words, user=settings.user, uses_cluster=False), CALL_LIMIT_MS)
         if end.exit_code != 0:
@@ -104,6 +113,27 @@ class Server:
         self._runs = self._sandbox.running
         if end.output.strip():
             self._context.log(end.text)
+
+    async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
+        """Return all limits with which a standby can apply its log, and those that are higher than configured."""
+        needed = (await self.control_data()).limits
+        words = (self.settings.data_folder, str(self._folder / MAIN), *LIMITS)
+        end = await self.run("/bin/sh", "-c", READ_SETTINGS, "sh", *words)
+        if end.exit_code != 0:
+            return needed, {}  # the configuration is wrong, and the start will say why
+        configured = dict(zip(LIMITS, map(int, end.output.split()), strict=True))
+        raised = {name: value for name, value in needed.items() if value > configured[name]}
+        return configured | raised, raised
+
+    async def needs_higher_limits(self) -> bool:
+        """Return True if a standby has paused, because its log needs higher limits. The next start uses them."""
+        try:
+            if not await self.query(IS_PAUSED):
+                return False
+        except QueryFailed:
+            return False
+        needed = (await self.control_data()).limits
+        return any(needed[name] > value for name, value in self._limits.items())
 
     async def wait_until_ready(self) -> None:
         """Wait until the server answers. Raise ResourceFailed if it ends instead."""
@@ -170,7 +200,7 @@ class Server:
         )
 
     async def control_data(self) -> ControlData:
-        """Return what the stopped server has written about itself."""
+        """Return what the server has written about itself."""
         end = await self.run("pg_controldata", self.settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the database cannot be read: {end.text}")

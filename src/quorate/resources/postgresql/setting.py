@@ -94,6 +94,10 @@ class LoadedSetting:
             )
         self._is_loaded = True
 
+    async def renew_password(self) -> None:
+        """Write the present password for the next login to the primary. A sealed replica still gets none."""
+        await self._write_changes()
+
     async def hold_back(self, *statements: str) -> int:
         """Let no commit be acknowledged from now on, and return the end of the log at this moment.
 

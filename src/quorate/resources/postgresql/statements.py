@@ -22,6 +22,13 @@ setting, the main process has it, too, and passes it on to all later sessions.
 """
 
 
+FINGERPRINT: Final = "SELECT current_setting('quorate.properties', true) WHERE NOT pg_is_in_recovery()"
+"""Return the fingerprint of the properties with which a primary was started. A standby returns no row."""
+
+IS_PAUSED: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
+"""Return a row if a standby has stopped to apply its log."""
+
+
 def promote(generation: int) -> str:
     """Return the statement that makes a standby primary. It fails if the timeline has not the expected number."""
     return f"""DO $$ BEGIN

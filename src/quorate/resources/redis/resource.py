@@ -22,7 +22,7 @@ from quorate.resources.redis.server import NOBODY, NoAnswer, Server
 from quorate.resources.redis.state import RedisState
 from quorate.sdk.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 0.05
 
@@ -43,6 +43,8 @@ class Redis(ReplicatedType):
         self._server = Server(self.context, self.read_settings(Settings), self._on_end)
         self._is_primary = self._stands_by = False
         self._followed: Replica | None = None
+        self._stream = ""
+        """The replication stream that the standby received at the last check."""
         self._marked = RedisState(data="")
         """The state of the primary after it has written its last mark."""
         self._stopped_at: ReplicaPosition | None = None
@@ -65,7 +67,7 @@ class Redis(ReplicatedType):
     @override
     async def rebuild(self, primary: Replica) -> None:
         """Follow the primary, and wait until the copy is complete. Redis decides if it needs only the differences."""
-        if self._is_primary or not self._server.running:
+        if self._is_primary or not self._server.running or await self._is_outdated():
             await self.offline()
             await self._start()
         await self._follow(primary)
@@ -82,13 +84,25 @@ class Redis(ReplicatedType):
     @override
     async def stand_by(self, primary: Replica | None) -> None:
         """Run the server as replica, and let it follow the primary."""
-        if self._is_primary or not self._server.running:
+        if self._is_primary or not self._server.running or (primary is not None and await self._is_outdated()):
             await self.offline()
             if not await self._server.has_data():
                 folder = self._server.settings.data_folder
                 raise CannotComeOnlineHere(f"there is no copy of the database in {folder}")
             await self._start()
         await self._follow(primary)
+
+    async def _is_outdated(self) -> bool:
+        """Return True if the server runs with properties that have changed since its start."""
+        return self._server.running and await self._server.needs_restart(self.read_settings(Settings))
+
+    async def _must_stop(self, state: RedisState | None) -> bool:
+        """Return True if a standby has lost its data, or if its primary has stopped and properties have changed."""
+        if state is None:
+            return not await self._server.has_data()
+        former, self._stream = self._stream, state.stream
+        is_interrupted = not state.is_synchronized or state.stream != former
+        return self._followed is not None and is_interrupted and await self._is_outdated()
 
     async def _follow(self, primary: Replica | None) -> None:
         self._stands_by = True
@@ -101,6 +115,7 @@ class Redis(ReplicatedType):
         """Let the replica follow nobody. Redis ends the connection to the former primary before it answers."""
         if self._server.running or await self._server.has_data():
             await self.stand_by(None)
+        self._followed = None  # also if the data are missing, because they can return
 
     @override
     async def fits(self) -> bool:
@@ -114,17 +129,32 @@ class Redis(ReplicatedType):
         """Return the position of the newest change. A replica that has ended is started again."""
         if self._server.running:
             state = await self._server.state()
-            if state is None or state.is_copying:
+            if self._stands_by and await self._must_stop(state):
+                await (self._server.kill() if state is None else self._server.stop())
+            elif state is None or state.is_copying:
                 return None
-            return (await self._mark(state) if self._is_primary else state).position
+            else:
+                return (await self._mark(state) if self._is_primary else state).position
         if self._stands_by:
-            await self.stand_by(self._followed)
+            await self._start_again()
         elif self._stopped_at is None and await self._server.has_data():
             await self._start()
             state = await self._server.state()
             self._stopped_at = state.position if state is not None else None
             await self._server.stop()
         return self._stopped_at
+
+    async def _start_again(self) -> None:
+        """Start a standby that has ended, if it has data. If the start fails, the next check tries it again."""
+        followed = self._followed
+        if not await self._server.has_data():
+            return
+        try:
+            await self.stand_by(followed)
+        except ResourceProblem:
+            await self._server.kill()
+            self._stands_by, self._followed = True, followed
+            raise
 
     async def _mark(self, state: RedisState) -> RedisState:
         """Write a new mark into the data of the primary, if they have changed since the last one."""
@@ -145,6 +175,8 @@ class Redis(ReplicatedType):
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
+        if await self._is_outdated():
+            await self.offline()
         await self.seal()
         state = await self._server.state() if self._server.running else None
         if state is None:
@@ -212,7 +244,7 @@ class Redis(ReplicatedType):
             raise ResourceFailed(f"Redis does not answer as expected: {problem}") from problem
 
     def _on_end(self) -> None:
-        self._followed = self._stopped_at = None
+        self._stopped_at = None
         if self._is_primary:
             self.context.report_failure("general", "Redis has ended; its messages are in the cluster log")
         else:

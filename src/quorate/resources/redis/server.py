@@ -55,6 +55,8 @@ class Server:
     def __init__(self, context: Context, settings: Settings, on_end: Callable[[], None]) -> None:
         self.settings = settings
         """The properties with which the server runs. They are replaced only while it is stopped."""
+        self._started_with = ""
+        """The password that the running server expects. The property can have another one already."""
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
@@ -67,17 +69,29 @@ class Server:
         return self._runs
 
     async def has_data(self) -> bool:
-        """Return True if the data folder of the stopped server has data."""
+        """Return True if the data folder has data."""
         end = await self._call(("/bin/sh", "-c", HAS_DATA, "sh", self.settings.data_folder))
-        await self.kill()
+        if not self._runs:
+            await self.kill()
         return end.exit_code == 0
+
+    async def needs_restart(self, wanted: Settings) -> bool:
+        """Return True if the running server must start again to use these properties and the present password."""
+        own = self.settings
+        differs = (own.port, own.listen_addresses, own.settings) != (
+            wanted.port,
+            wanted.listen_addresses,
+            wanted.settings,
+        )
+        return differs or self._started_with != await self._password()
 
     async def start(self) -> None:
         """Start the server as a replica that follows nobody, and wait until it has read its data."""
         await self.kill()
         self._ended.clear()
+        self._started_with = await self._password()
         words = ("/bin/sh", "-c", START, "sh", self.settings.data_folder, DROPPED)
-        end = await self._call(words, CONFIGURATION=await self._configuration())
+        end = await self._call(words, CONFIGURATION=self._configuration())
         if end.exit_code == FOREIGN_FILES:
             folder = self.settings.data_folder
             raise CannotComeOnlineHere(
@@ -104,8 +118,8 @@ class Server:
             else:
                 return
 
-    async def _configuration(self) -> str:
-        own, secret = self.settings, _quoted(await self._password())
+    def _configuration(self) -> str:
+        own, secret = self.settings, _quoted(self._started_with)
         given = [setting.partition("=") for setting in own.settings]
         if refused := sorted(name for name, _, _ in given if name.casefold().replace("-", "_") in DECIDED):
             raise CannotComeOnlineAnywhere(
@@ -128,7 +142,7 @@ class Server:
         """Send a command, and return the answer. Raise NoAnswer if there is none, or if it is an error."""
         words = ("redis-cli", "-e", "-s", SOCKET, *command)
         call = ("/bin/sh", "-c", 'cd "$1" && shift && exec "$@"', "sh", self.settings.data_folder, *words)
-        end = await self._call(call, REDISCLI_AUTH=await self._password())
+        end = await self._call(call, REDISCLI_AUTH=self._started_with)
         if end.exit_code != 0:
             raise NoAnswer(end.text)
         return end.output

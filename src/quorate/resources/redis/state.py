@@ -36,6 +36,8 @@ class RedisState(LocalValue, kw_only=True):
     mark: int = 0
     offset: int = 0
     """How many bytes the server has sent to replicas, or got from the primary, since it started."""
+    stream: str = ""
+    """The identity of the replication stream. It changes whenever a primary starts."""
     changes: int = 0
     """A number that differs if the data have changed."""
     is_synchronized: bool = False
@@ -69,6 +71,7 @@ def read_state(text: str) -> RedisState:
         generation=int(generation),
         mark=int(mark),
         offset=int(values["master_repl_offset"]),
+        stream=values["master_replid"],
         changes=int(values["rdb_changes_since_last_save"]),
         is_synchronized=values.get("master_link_status") == "up",
         is_copying=values.get("master_sync_in_progress") == "1",
