@@ -18,6 +18,8 @@ import pytest
 from own_user import OWN_USER
 from real_nodes.hosted_processes import hosted_processes
 
+from quorate.cli.property_values import given_properties
+from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources.postgresql.main_process import main_process
@@ -200,7 +202,7 @@ async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path)
     foreign = tmp_path / "n1"
     foreign.mkdir()
     (foreign / "letters").touch()
-    replica = postgresql(1, tmp_path, user=OWN_USER, settings=["work_mem=8MB", "fsync=off"])
+    replica = postgresql(1, tmp_path, user=OWN_USER)
     await replica.open()
     with pytest.raises(CannotComeOnlineHere, match="no database"):
         await replica.create()
@@ -211,9 +213,13 @@ async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path)
     assert sorted(os.listdir(tmp_path) + os.listdir(foreign)) == ["PG_VERSION", "letters", "n1"]  # noqa: PTH208
     with pytest.raises(CannotComeOnlineAnywhere, match="not chosen"):
         await replica.online()
-    replica.promotion = Promotion(1, (), 0)
-    with pytest.raises(CannotComeOnlineAnywhere, match="decides about fsync"):
-        await replica.online()
+    with pytest.raises(Refused, match="cannot set FSync, wal_level"):
+        postgresql(1, tmp_path, settings=["work_mem=8MB", "FSync =off", "wal_level=minimal"])
+
+
+def test_entry_of_a_list_can_contain_a_comma() -> None:
+    given = given_properties("--set", [r"settings=work_mem=8MB,search_path=a\,public"], MANIFEST.find)
+    assert given == {"settings": ["work_mem=8MB", "search_path=a,public"]}
 
 
 @pytest.mark.root
@@ -409,6 +415,11 @@ async def watch_until(replica: Postgresql, node: int, statement: str, answer: st
 async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     await first.create()
+    for name, wrong, reason in (("settings", "work_mem=banana", '"work_mem": "banana"'), ("preload", "nil", '"nil"')):
+        change(first, SECRETS["replication_password"], **{name: [wrong]})
+        with pytest.raises(ResourceFailed, match=f"ended during its start: .*{reason}"):
+            await replicas.promote(1, 1)
+        change(first, SECRETS["replication_password"], **{name: []})
     await replicas.promote(1, 1)
     await second.rebuild(at(1))
 

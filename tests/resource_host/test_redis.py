@@ -15,13 +15,14 @@ from typing import Final
 import pytest
 from real_nodes.hosted_processes import hosted_processes
 
+from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources.redis.manifest import MANIFEST
 from quorate.resources.redis.resource import Redis
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.replicated_type import Promotion, Replica
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere
+from quorate.sdk.resource_type import CannotComeOnlineHere
 
 PORT: Final = 26_379
 SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
@@ -170,18 +171,15 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
     replicas: tuple[Redis, Redis, Redis], tmp_path: Path
 ) -> None:
     (tmp_path / "letters").touch()
-    first, second, _ = replicas
+    _, second, _ = replicas
     folder = str(second.context.properties["data_folder"])
     shutil.copytree(tmp_path, folder)
     shutil.chown(folder, "redis")
     with pytest.raises(CannotComeOnlineHere, match="no data of Redis"):
         await second.create()
     assert os.listdir(folder) == ["letters"]  # noqa: PTH208 - no method of a path in a coroutine
-    wrong = redis(1, tmp_path, settings=["appendonly=no"])
-    wrong.context.processes = first.context.processes  # type: ignore[misc]
-    await wrong.open()
-    with pytest.raises(CannotComeOnlineAnywhere, match="decides about appendonly"):
-        await wrong.create()
+    with pytest.raises(Refused, match="cannot set appendonly, replica-read-only"):
+        redis(1, tmp_path, settings=["appendonly=no", "replica-read-only=no"])
 
 
 @pytest.mark.root

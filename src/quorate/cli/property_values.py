@@ -17,6 +17,8 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind,
 
 Find = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
+_SEPARATOR = re.compile(r"(?<!\\),")
+"""Matches a comma between two entries of a list. A comma after a backslash belongs to the entry."""
 
 
 def given_properties(option: str, given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
@@ -65,7 +67,7 @@ def _value(definition: PropertyDefinition | None, text: str) -> PropertyValue:
         case PropertyKind.STRING:
             return text
         case PropertyKind.STRINGS:
-            return list(text.split(","))
+            return [entry.replace("\\,", ",") for entry in _SEPARATOR.split(text)]
         case PropertyKind.INTEGER:
             return int(text) if re.fullmatch(r"-?\d+", text) else text
         case PropertyKind.NUMBER:

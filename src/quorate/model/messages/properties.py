@@ -144,6 +144,11 @@ PROBLEMS: Final[Messages] = {
         cause="The number is too small or too large for this property.",
         remedy="give a value {bounds}",
     ),
+    "property_name_reserved": Message(
+        "property {property} cannot set {names}",
+        cause="The resource type decides about these settings, because the promises of the cluster depend on them.",
+        remedy="remove {names} from {property}",
+    ),
     "property_read_only": Message(
         "property {property} is read-only: {words}",
         cause="The cluster itself determines the value of a read-only property.",

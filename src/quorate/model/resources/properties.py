@@ -100,6 +100,9 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     exclusive: bool = False
     """If true, only one resource of this type should have a certain value, for example an address. For a second
     resource with the same value, the cluster shows a warning."""
+    reserved_names: tuple[str, ...] = ()
+    """Names that entries of the form NAME=value must not have, because the type sets them itself. Write them in lower
+    case, and with _ instead of -."""
 
 
 def check_value(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
@@ -190,6 +193,9 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
     wrong = [text for text in texts if not _has_form(form, text)]
     if wrong:
         return [error("property_form", where=place, property=name, value=quoted(wrong[0]), form=_FORM_WORDS[form])]
+    given = (text.partition("=")[0].strip() for text in texts)
+    if reserved := [one for one in given if one.casefold().replace("-", "_") in definition.reserved_names]:
+        return [error("property_name_reserved", where=place, property=name, names=", ".join(reserved))]
     if form is PropertyForm.COMMAND_LINE:
         words = [word for text in texts if (word := _shell_word(text))]
         return [error("command_needs_shell", where=place, property=name, word=quoted(word)) for word in words]

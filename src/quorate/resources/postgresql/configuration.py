@@ -14,6 +14,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.own_settings import FIXED
 from quorate.sdk.replicated_type import Replica
 
 ROLE: Final = "quorate_replication"
@@ -30,17 +31,6 @@ PASSWORD: Final = "password"  # noqa: S105 - the name of a file
 NOBODY: Final = '"no standby"'
 """A setting under which no change is acknowledged, because no node can have this name."""
 
-_FIXED: Final = {
-    "fsync": "on",
-    "full_page_writes": "on",
-    "hot_standby": "on",
-    "recovery_target_timeline": "latest",
-    "restart_after_crash": "off",  # `online` starts it again, and lets clients in when the members have everything
-    "restore_command": "",  # an archive could bring changes to a sealed replica
-    "synchronous_commit": "on",
-    "wal_level": "replica",
-    "wal_log_hints": "on",  # pg_rewind needs it
-}
 _DEFAULTS: Final = {
     "log_line_prefix": "",  # the cluster log has the time of each line
     "password_encryption": "scram-sha-256",
@@ -52,13 +42,6 @@ _DEFAULTS: Final = {
     "wal_sender_timeout": "5s",
 }
 """Settings that the administrator can replace."""
-OWN_SETTINGS: Final = frozenset(_FIXED) | {
-    *("config_file", "data_directory", "external_pid_file", "hba_file", "ident_file", "listen_addresses", "port"),
-    *("primary_conninfo", "primary_slot_name", "shared_preload_libraries", "synchronous_standby_names"),
-    *("recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"),
-    *("recovery_min_apply_delay", "unix_socket_directories"),
-}
-"""Settings that the administrator cannot change, because the promises of the cluster depend on them."""
 
 
 class ReplicationSetting(LocalValue, kw_only=True):
@@ -79,12 +62,6 @@ def acknowledged_by(members: tuple[str, ...], copies: int) -> str:
     return f"ANY {copies} ({names})"
 
 
-def refused_settings(settings: Settings) -> tuple[str, ...]:
-    """Return the names of the given settings that the resource decides itself."""
-    names = (entry.partition("=")[0].strip().casefold() for entry in settings.settings)
-    return tuple(name for name in names if name in OWN_SETTINGS)
-
-
 def fingerprint(settings: Settings) -> str:
     """Return a short text that differs if a server with these properties has another configuration."""
     values = (settings.port, settings.listen_addresses, settings.access, settings.settings, settings.preload)
@@ -97,7 +74,7 @@ def main_file(settings: Settings, folder: str) -> str:
     values = {
         **_DEFAULTS,
         **{name.strip(): value.strip() for name, _, value in given},
-        **_FIXED,
+        **FIXED,
         "quorate.properties": fingerprint(settings),
         "hba_file": f"{folder}/{ACCESS}",
         "ident_file": f"{folder}/{USER_NAMES}",

@@ -8,6 +8,7 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 MANIFEST: Final = Manifest(
     name="postgresql",
@@ -57,6 +58,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ENVIRONMENT,
             default=[],
             words="additional settings of PostgreSQL, each NAME=value",
+            reserved_names=tuple(sorted(OWN_SETTINGS)),
         ),
         PropertyDefinition(
             name="preload",

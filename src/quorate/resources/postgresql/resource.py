@@ -20,7 +20,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import acknowledged_by, password_check, refused_settings
+from quorate.resources.postgresql.configuration import acknowledged_by, password_check
 from quorate.resources.postgresql.copies import EMPTY, Copies
 from quorate.resources.postgresql.folders import Folders, data_version, wrong_version
 from quorate.resources.postgresql.full_disk import FullDisk
@@ -183,7 +183,7 @@ class Postgresql(ReplicatedType):
         """Follow the primary if it can continue the data of this replica. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
-                raise ResourceFailed("the standby has ended; its messages are in the cluster log")
+                raise ResourceFailed(f"the standby has ended: {await self._server.why_not_started()}")
             position = self._sealed_at or await self._standby_position()
             primary = await self._copies.ask(self._followed) if position is not None else None
             if position is None or primary is None:
@@ -297,10 +297,6 @@ class Postgresql(ReplicatedType):
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
-        if refused := refused_settings(self.read_settings(Settings)):
-            raise CannotComeOnlineAnywhere(
-                f"the cluster decides about {', '.join(refused)}; leave that out of settings"
-            )
         await self._disk.before_start()
         if not self._stands_by or self._setting.needs_restart(self.read_settings(Settings)):
             await self.offline()

@@ -15,11 +15,13 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, OWN_SETTINGS, stretched
+from quorate.resources.postgresql.configuration import MAIN, stretched
 from quorate.resources.postgresql.main_process import accepts_clients, main_process
 from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
+from quorate.resources.postgresql.start_messages import reason_in
 from quorate.resources.postgresql.statements import IS_PAUSED
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, ResourceFailed
@@ -54,6 +56,8 @@ DROPPED: Final = (
     "will regularly poll the pg_wal",
 )
 """Messages of the server that only repeat what the resource does with it, several times a second."""
+START_MESSAGES: Final = "start.log"
+"""The file with a copy of the messages of the server until it is ready."""
 
 OPTIONS: Final = "-c synchronous_commit=local -c client_min_messages=error -c log_min_messages=fatal -c lc_messages=C"
 """The settings of the resource's own sessions. They must never wait for another node."""
@@ -101,7 +105,8 @@ class Server:
         await self.kill()
         settings = self.settings
         server = (f"{PROGRAMS}/postgres", "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
-        filters = (f"/{'|'.join(DROPPED)}/d", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
+        copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
+        filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters)
         raised = (f"--{name}={value}" for name, value in self.raised_limits.items())
         words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *raised)
@@ -143,13 +148,18 @@ class Server:
                 await self.query("SELECT 1")
             except QueryFailed as problem:
                 if not self._runs:
-                    raise ResourceFailed(
-                        f"PostgreSQL ended during its start; its messages are in the cluster log ({problem})"
-                    ) from problem
+                    reason = await self.why_not_started()
+                    raise ResourceFailed(f"PostgreSQL ended during its start: {reason}") from problem
                 await asyncio.sleep(interval_s)
                 interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
             else:
                 return
+
+    async def why_not_started(self) -> str:
+        """Return the reason that the ended server gave during its start, or where its messages are."""
+        end = await self.run("/usr/bin/tail", "--lines", "100", str(self._folder / START_MESSAGES))
+        await self.kill()
+        return reason_in(end.output) or "its messages are in the cluster log"
 
     async def query(self, *statements: str, kind: str = "", limit_s: float = QUERY_LIMIT_S) -> list[Row]:
         """Execute statements, and return the rows of all of them. Raise QueryFailed.

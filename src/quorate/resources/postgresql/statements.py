@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.configuration import OWN_SETTINGS, ROLE
+from quorate.resources.postgresql.configuration import ROLE
+from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 HELD_BACK: Final = "canceling wait for synchronous replication"
 """A part of the warning that proves that a commit has waited for other nodes."""

@@ -9,6 +9,21 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 
+DECIDED: Final = (
+    "appendonly",
+    "bind",
+    "masterauth",
+    "port",
+    "replica_announce_ip",
+    "replica_read_only",
+    "replicaof",
+    "requirepass",
+    "save",
+    "slaveof",
+    "unixsocket",
+)
+"""The settings about which the cluster decides."""
+
 MANIFEST: Final = Manifest(
     name="redis",
     display_name="Redis",
@@ -52,6 +67,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.ENVIRONMENT,
             default=[],
             words="additional settings of Redis, each NAME=value, with _ instead of - in the name",
+            reserved_names=DECIDED,
         ),
         PropertyDefinition(
             name="user",

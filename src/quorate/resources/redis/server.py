@@ -21,21 +21,6 @@ NOBODY: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica that follows it gets no changes, and accepts none from clients."""
 SOCKET: Final = "quorate.socket"
 
-DECIDED: Final = (
-    "appendonly",
-    "bind",
-    "masterauth",
-    "port",
-    "replica_announce_ip",
-    "replica_read_only",
-    "replicaof",
-    "requirepass",
-    "save",
-    "slaveof",
-    "unixsocket",
-)
-"""The settings about which the cluster decides."""
-
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'
 FOREIGN_FILES: Final = 3
 START: Final = f"""mkdir -p -m 700 "$1" && cd "$1" || exit
@@ -121,10 +106,6 @@ class Server:
     def _configuration(self) -> str:
         own, secret = self.settings, _quoted(self._started_with)
         given = [setting.partition("=") for setting in own.settings]
-        if refused := sorted(name for name, _, _ in given if name.casefold().replace("-", "_") in DECIDED):
-            raise CannotComeOnlineAnywhere(
-                f"the cluster decides about {', '.join(refused)}; leave that out of settings"
-            )
         lines = [f"{name.replace('_', '-')} {value}" for name, _, value in given]
         lines += [f"bind {' '.join(own.listen_addresses)}", f"port {own.port}", "protected-mode no"]
         lines += [f"unixsocket {SOCKET}", "unixsocketperm 700", f"requirepass {secret}", f"masterauth {secret}"]
