@@ -415,11 +415,14 @@ async def watch_until(replica: Postgresql, node: int, statement: str, answer: st
 async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     await first.create()
+    wrong_values: dict[str, PropertyValue]
     for name, wrong, reason in (("settings", "work_mem=banana", '"work_mem": "banana"'), ("preload", "nil", '"nil"')):
-        change(first, SECRETS["replication_password"], **{name: [wrong]})
+        wrong_values = {"settings": [], "preload": [], name: [wrong]}
+        change(first, "first password", **wrong_values)
         with pytest.raises(ResourceFailed, match=f"ended during its start: .*{reason}"):
             await replicas.promote(1, 1)
-        change(first, SECRETS["replication_password"], **{name: []})
+    for replica in (first, second):
+        change(replica, "first password", settings=[], preload=[])
     await replicas.promote(1, 1)
     await second.rebuild(at(1))
 

@@ -203,5 +203,12 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
             await second.position()
     assert await ask(2, "CONFIG", "GET", "maxmemory") == f"maxmemory\n{1 << 30}"
 
+    # A standby that has ended follows its primary again.
+    await ask(2, "SHUTDOWN")
+    await ask(1, "SET", "word", "later")
+    async with asyncio.timeout(LIMIT_S):
+        while await ask(2, "GET", "word") != "later":
+            await second.position()
+
     shutil.move(folder := second._server.settings.data_folder, f"{folder}-away")
     assert (await second.position(), await second.fits()) == (None, False)
