@@ -323,7 +323,7 @@ def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> 
         name, separator, value = entry.partition("=")
         if not separator or not name:
             wrong.append(entry)
-        elif name in found:
+        elif name in found and name not in repeated:
             repeated.append(name)
         found[name] = value
     problems = limited_problems(wrong, lambda entry: error("pair_form", option=option, given=quoted(entry), form=form))

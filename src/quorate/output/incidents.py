@@ -13,14 +13,25 @@ PHASES = ("detect", "fence", "decide", "stop", "start")
 
 def headline(found: IncidentLine | IncidentView) -> str:
     """Return what happened in a few words, such as `node n5 failed`."""
-    what = found.sentence.partition(";")[0]
+    what, _ = _parts(found.sentence)
     before, _, rest = what.partition(" (")
     return before + rest.rpartition(")")[2]  # the reason in parentheses can be long, and may contain others
 
 
 def outcome(found: IncidentLine | IncidentView) -> str:
     """Return what became of the groups."""
-    return found.sentence.partition(";")[2].strip()
+    return _parts(found.sentence)[1]
+
+
+def _parts(sentence: str) -> tuple[str, str]:
+    """Split the sentence of an incident into what happened, and what became of the groups.
+
+    The reason in parentheses is a text of the resource. It can contain semicolons, and parentheses without a partner.
+    """
+    places = [at for at, character in enumerate(sentence) if character == ";"]
+    outside = (at for at in places if sentence.count("(", 0, at) <= sentence.count(")", 0, at))
+    at = next(outside, places[-1] if places else len(sentence))
+    return sentence[:at], sentence[at + 1 :].strip()
 
 
 def _phase_durations(durations: PhaseDurations) -> tuple[str, ...]:

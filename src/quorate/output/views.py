@@ -411,9 +411,9 @@ def _resource(resource: ResourceView) -> Page:
         *((("starts after", ", ".join(resource.starts_after)),) if resource.starts_after else ()),
         ("possible owners", ", ".join(resource.possible_owners) or "every node"),
     )
-    private = tuple((name, str(value)) for name, value in sorted(resource.properties.items()))
+    private = tuple((name, value_text(value)) for name, value in sorted(resource.properties.items()))
     private += tuple((name, "(missing)" if name in resource.secrets_missing else "(set)") for name in resource.secrets)
-    common = tuple((name, str(value)) for name, value in sorted(resource.common.items()))
+    common = tuple((name, value_text(value)) for name, value in sorted(resource.common.items()))
     return Page(
         (Section(facts=facts), Section("Properties", facts=private), Section("Common properties", facts=common))
     )

@@ -16,12 +16,15 @@ from typing import Final, Protocol
 from quorate.files.paths import write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.resource_host.type_calls import TypeCalls
+from quorate.resource_host.type_code import readable
 from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicatedType
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
 REPORT_INTERVAL_S: Final = 1.0
 RETRY_S: Final = 1.0
 """Seconds until a step that has failed is tried again."""
+FAILURES_REPORTED: Final = 3
+"""A step must fail so often in a row until people are told. A step often fails while a new primary starts."""
 
 
 class Remembered(Value, frozen=True, kw_only=True):
@@ -74,6 +77,7 @@ class HostedReplica:
         self._since: tuple[int, ...] | None = None
         """The position since which `_setting` is in force. None if no primary runs here."""
         self._last_report: ReplicaReport | None = None
+        self._failures, self._problem = 0, ""
         self._is_not_followed = False
         self._task = asyncio.create_task(self._run(), name=f"replica {resource_id}")
 
@@ -86,6 +90,7 @@ class HostedReplica:
         """Begin as primary under the assignment `number`. `online` is the function of the resource type."""
         self._remember(replace(self._remembered, number=number))
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
+        self._failures, self._problem = 0, ""
         try:
             await online()
         except MembersDoNotFollow:
@@ -125,9 +130,12 @@ class HostedReplica:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._host.replica_failed(step.action, problem)
+            self._failures += 1
+            self._problem = readable(problem) if self._failures >= FAILURES_REPORTED else ""
             return False
         finally:
             self._host.note_held()
+        self._failures, self._problem = 0, ""
         return True
 
     async def _call(self, step: ReplicaStep) -> None:
@@ -199,6 +207,7 @@ class HostedReplica:
             order=self._order,
             since=self._since if primary else None,
             followers=followers,
+            problem=self._problem,
             is_not_followed=self._is_not_followed,
         )
         self._host.report_replica(self._last_report)

@@ -15,13 +15,16 @@ from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.replica_answers import ANSWER_WITHIN_S
+from quorate.core.forecast.losses import loss_of
+from quorate.core.forecast.no_failover_target import find_groups_without_target
+from quorate.core.forecast.simulate import predict
 from quorate.core.placement.choose import objection
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model import keys
-from quorate.model.base import replace
+from quorate.model.base import encode, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.records import Committed, Position
@@ -480,3 +483,66 @@ def test_explanation_says_how_to_begin_again_if_no_node_has_the_data() -> None:
     cluster.replicas[1] = replace(intact, number=cluster.replicas[1].number, in_force=None)  # the disk is mounted
     cluster.run()
     assert cluster.view.assignments["g"].record.phase == "run"
+
+
+def test_readers_leave_a_node_whose_replica_is_not_wanted_any_more() -> None:
+    cluster = ReplicatedCluster()
+    cluster.put(keys.SPEC_GROUP + "readers", GroupSpec(id="readers", name="readers", reads_from="g"))
+    cluster.put(keys.INTENT_GROUP + "readers", GroupIntent(persistent_state=True))
+    cluster.run()
+    assert cluster.view.assignments["readers"].record.owner == 2
+    cluster.change(standbys=0)
+    cluster.run()
+    assert cluster.view.assignments["readers"].record.owner == 1
+
+
+def test_forecast_says_that_a_complete_replica_takes_over() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.write(5)  # the replicas have not reported these changes yet
+    time = decision_time_at(cluster.view, cluster.wall_s(), {}, {})
+    assert find_groups_without_target(cluster.view, time).without == {}
+    loss = loss_of(cluster.view, {1}, time, needs_majority=False)
+    assert [(step.what, step.target) for step in loss.prediction.steps] == [("move", 2), ("start", 2)]
+
+    moved = cluster.view.copy_with_writes(
+        [(keys.INTENT_GROUP + "g", encode(GroupIntent(persistent_state=True, move=Move(id="m", to=3))))]
+    )
+    steps = predict(cluster.view, moved, time).steps
+    assert [(step.what, step.target) for step in steps] == [("move", 3), ("stop", 1), ("start", 3)]
+
+
+def test_forecast_says_that_the_group_waits_if_only_the_primary_has_every_change() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.change(standbys=0)
+    cluster.run()
+    time = decision_time_at(cluster.view, cluster.wall_s(), {}, {})
+    assert find_groups_without_target(cluster.view, time).without == {1: ("g",)}
+
+
+def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
+    class WithoutFolder(ReplicatedCluster):
+        @override
+        def _obey_order(self, node: int, order: ReplicaOrder) -> None:
+            self.replicas[node] = ReplicaState(problem="no such folder" if isinstance(order.step, Create) else "")
+
+    cluster = WithoutFolder()
+    cluster.run()
+    found = explain_group(cluster.view, "g", decision_time_at(cluster.view, cluster.wall_s(), {}, {}))
+    assert "the replica of resource r on node n1 fails: no such folder" in found.why_not_running
+
+
+def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it_starts() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    replicas, spec = cluster._group_owners[1].replicas, cluster.view.resources["r"].record
+    replicas.reported("r", replace(cluster.replicas[1], in_force=None, is_not_followed=True))
+    assert replicas.promotion(spec, cluster.incarnation(1)) is None
+    (request,) = replicas.step("g", cluster.now, cluster.incarnation(1), frozenset())
+    assert isinstance(request, CommitRequest)
+    cluster.commit(request.guards, request.writes)
+    assert cluster.durability == (any_one_of(1, 2, 3), any_one_of(1))
+    promotion = replicas.promotion(spec, cluster.incarnation(1))
+    assert promotion is not None
+    assert promotion.setting == ALONE

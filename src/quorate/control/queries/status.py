@@ -37,6 +37,7 @@ from quorate.core.explain.remedies import (
     steps_to_restore_majority,
     steps_to_survive_voter_loss,
 )
+from quorate.core.explain.replicas import failing_replicas
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.membership.quarantine import Quarantine, is_needed, quarantine
@@ -161,6 +162,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += failure_problems(view)
     found += maintenance_warnings(view, context.wall_time_s())
     found += rule_warnings(view)
+    found += _replica_problems(view)
     for group in groups:
         if group.desired_state == "online" and group.state != "online" and group.resources:
             where, state = f"group.{group.name}", readable(group.state)
@@ -172,6 +174,16 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             else:
                 found.append(warning("group_not_online", where=where, group=group.name, state=state))
     return found
+
+
+def _replica_problems(view: ClusterView) -> list[Problem]:
+    """Return a warning for each replica that fails again and again."""
+    specs = [view.resources[resource].record for resource in sorted(view.replicas.keys() & view.resources.keys())]
+    return [
+        warning("replica_fails", where=f"resource.{spec.name}", resource=spec.name, node=node_name(view, node), why=why)
+        for spec in specs
+        for node, why in failing_replicas(view, spec)
+    ]
 
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:

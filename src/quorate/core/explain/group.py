@@ -17,6 +17,7 @@ from quorate.core.explain.remedies import (
     steps_to_get_coordinator,
     steps_without_replicas,
 )
+from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.failback import failback_obstacles
 from quorate.core.failover.on_hold import BY_SETTING
@@ -140,6 +141,10 @@ def _obstacles(
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
     if not sentences and not wants_online(intent):
         return ["the desired state of the group is offline"], [f"quorate group online {name!r}"]
+    for spec in members.values():
+        for node, problem in failing_replicas(view, spec):
+            sentences.append(f"the replica of resource {spec.name} on {node_title(view, node)} fails: {problem}")
+            remedies.append("correct the cause for which the replica fails; its node tries again every second")
     if view.authority.coordinator is None:
         sentences.append("the cluster has no coordinator, so it cannot start or move groups")
         remedies.append(steps_to_get_coordinator(view, placement_state.wall_s))

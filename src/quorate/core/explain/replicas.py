@@ -7,7 +7,7 @@ records say which of them must have a change before it is acknowledged.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.replica_answers import replica_answers, replicated_resource
+from quorate.core.failover.replica_answers import present_facts, replica_answers, replicated_resource
 from quorate.core.placement.replicas import has_replica
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
@@ -38,6 +38,12 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
         acknowledged=_acknowledged(view, spec, now, record.record.durability[-1].setting),
         roles=tuple((node_name(view, node), _role(view, spec, now, record.record, node)) for node in nodes),
     )
+
+
+def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
+    """Return each node whose replica of a resource fails again and again, with the reason."""
+    facts = sorted(present_facts(view, spec.id).items())
+    return tuple((node, fact.problem) for node, fact in facts if fact.problem and has_replica(view, spec, node))
 
 
 def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: ReplicationRecord, node: int) -> ReplicaRole:

@@ -45,7 +45,7 @@ def replica_answers(view: ClusterView, now: Assignment) -> ReplicaAnswers | None
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None:
         return None
-    positions = answers(_present_facts(view, spec.id), known.record, now.number)
+    positions = answers(present_facts(view, spec.id), known.record, now.number)
     missing = missing_answers(known.record, positions)
     if not positions and not missing:
         missing = (MissingAnswers(primary=now.owner, nodes=(), needed=0),)
@@ -83,7 +83,7 @@ def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ..
     known = view.replication.get(spec.id)
     return tuple(
         node
-        for node, fact in sorted(_present_facts(view, spec.id).items())
+        for node, fact in sorted(present_facts(view, spec.id).items())
         if known is not None and known.record.relies_on(node) and not fact.is_intact(known.record.data)
     )
 
@@ -96,7 +96,7 @@ def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
     return Reason(code="replica_data_lost", node=now.owner, subject=spec.name)
 
 
-def _present_facts(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:
+def present_facts(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:
     """Return the reports of all nodes that are up, each in its present incarnation."""
     up = view.authority.up()
     return {

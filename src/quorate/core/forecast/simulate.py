@@ -20,6 +20,7 @@ from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
+from quorate.core.forecast.simulate_replicas import simulate_answers
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.model import keys
@@ -178,6 +179,7 @@ class _Run:
             self._write(change for decision in batch.decisions for change in self._written(decision))
             self._carry_out_assignments({decision.assignment.group for decision in batch.decisions})
             due = set(batch.postponed) | view.touched | {group for group, waits in self.waits.items() if waits}
+            due |= view.readers_of(due)
             view.touched.clear()
         if leases_end:
             self._stop_nodes(sorted(view.authority.up()), "ended")
@@ -255,6 +257,10 @@ class _Run:
         intent = intent_after(self.view, decision)
         if intent is not None:
             yield keys.INTENT_GROUP + made.group, intent
+        if decision.new_primary is not None:
+            yield keys.REPLICATION + decision.new_primary.resource, decision.new_primary.record
+        if made.phase == "choose":
+            yield from simulate_answers(self.view, made)
 
     def _add_decision_step(self, decision: Decision) -> None:
         made = decision.assignment
@@ -266,14 +272,21 @@ class _Run:
             new = made.reasons[len(former.reasons) :]
             if new:
                 self.steps.append(ForecastStep(made.group, "stay", made.owner, made.owner, made.cause, new))
+        elif made.phase == "choose":
+            return  # the choice of the primary shows where the group goes
         elif made.phase == "stop":
             self._add_step(made, "move", made.owner, made.to)
         elif made.phase == "hold":
             self._add_step(made, "hold", former.owner, made.owner)
-        elif former.phase == "stop" and former.to == made.owner:
+        elif former.to == made.owner and (former.phase == "stop" or self._has_stopped_for(former)):
             return  # the first assignment of this move was reported already
         else:
             self._add_step(made, "stay" if former.owner == made.owner else "move", former.owner, made.owner)
+
+    def _has_stopped_for(self, choice: Assignment) -> bool:
+        """Return True if the choice of a primary is the second half of a move, whose first step was reported."""
+        decided = [step for step in self.steps if step.group == choice.group and step.what not in {"stop", "start"}]
+        return choice.phase == "choose" and [(step.what, step.target) for step in decided[-1:]] == [("move", choice.to)]
 
     def _add_step(self, made: Assignment, what: StepKind, source: int, target: int) -> None:
         self.steps.append(ForecastStep(made.group, what, source, target, made.cause, made.reasons))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.placement.replicas import has_replica
 from quorate.model.resources.workload import GroupSpec, Reason
 
 
@@ -23,8 +24,8 @@ def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | 
     source = view.find(view.groups, group.reads_from)
     for spec in view.resources_of.get(source.id, {}).values() if source is not None else ():
         known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
-        if known is None or fact is None or node in known.record.incomplete:
-            continue
+        if known is None or fact is None or node in known.record.incomplete or not has_replica(view, spec, node):
+            continue  # the last report of a replica that was ended stays in the database
         if fact.record.complete and fact.record.data == known.record.data:
             return None
     return Reason(code="no_replica_to_read", node=node, subject=group.reads_from)

@@ -28,6 +28,8 @@ class ReplicaState(LocalValue):
     """The number of the last order to use another setting that the primary has confirmed."""
     followers: Mapping[int, Position] = {}
     """The position of each replica that follows this primary, by node."""
+    problem: str = ""
+    """Why the present step of the replica has failed, and is tried again. Empty if it has not failed."""
     is_not_followed: bool = False
     """True if the last start as primary has failed, because its members did not follow."""
 

@@ -93,6 +93,11 @@ PROBLEMS: Final[Messages] = {
         cause="The group is just starting or moving, or something prevents its start.",
         remedy="see why the group is not online: quorate explain group {group!q}",
     ),
+    "replica_fails": Message(
+        "the replica of resource {resource} on {node!n} fails: {why}",
+        cause="The node cannot create the data, copy them from the primary, or follow the primary.",
+        remedy="correct the cause on {node!n}; the node tries again every second",
+    ),
     "group_waits_for_restart": Message(
         "group {group} has failed, and is restarted at {at}",
         cause="A resource of the group has failed. The delay before a restart grows if the resource fails again.",

@@ -105,6 +105,8 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     """True if the replica has a whole copy. False while it is being rebuilt."""
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
+    problem: str = ""
+    """Why the present step of the replica has failed, and is tried again. Empty if it has not failed."""
 
     @property
     def counts(self) -> bool:

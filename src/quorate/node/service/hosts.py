@@ -196,6 +196,7 @@ class HostConnections:
             fits=report.fits,
             in_force=in_force,
             order=report.order,
+            problem=report.problem,
             is_not_followed=report.is_not_followed,
             followers={numbers[name]: position for name, position in report.followers.items() if name in numbers},
         )

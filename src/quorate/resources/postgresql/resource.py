@@ -116,11 +116,15 @@ class Postgresql(ReplicatedType):
         settings = self._renew_settings()
         found = await self._folders.look(settings)
         if found.usable:
-            self.context.log(f"using the database that exists in {settings.data_folder}")
             if (await self._server.control_data()).was_standby:
                 await self._setting.write()
                 await self._copies.end_standby()
-            await self._server.kill()
+            if await self._stopped_position() is None:
+                raise ResourceFailed(
+                    f"the database in {settings.data_folder} still runs, or was not stopped cleanly; stop it with "
+                    "pg_ctl or systemctl, and after a crash start it once before that"
+                )
+            self.context.log(f"using the database that exists in {settings.data_folder}")
             return
         await self._folders.begin_copy(settings)
         if not found.is_complete:

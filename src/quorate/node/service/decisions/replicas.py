@@ -255,6 +255,7 @@ class Replicas:
             highest=max(state.position, known.record.highest) if known is not None and same else state.position,
             complete=state.complete,
             is_exact=state.is_exact,
+            problem=state.problem,
         )
 
     def _report(
@@ -268,6 +269,8 @@ class Replicas:
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
         if known is not None and early and not asked:
             former = replace(known.record, position=fact.position, highest=fact.highest)
+            if former.problem and fact.problem:  # the text can differ at each attempt
+                former = replace(former, problem=fact.problem)
             if former == fact:
                 return None
         self._reported_at[spec.id] = now

@@ -1,0 +1,17 @@
+"""The sentence of an incident is split into what happened and what became of the groups."""
+
+from __future__ import annotations
+
+import pytest
+
+from quorate.output.incidents import headline, outcome
+from quorate.schema.incidents import IncidentLine
+
+
+@pytest.mark.parametrize(
+    "reason", ["code 1", "the disk is full; enlarge it", "it ended (code 1); see the log", "a ( b; c"]
+)
+def test_reason_of_a_failure_is_no_part_of_headline_or_outcome(reason: str) -> None:
+    sentence = f"resource db failed ({reason}) on n3; group db is online on n1"
+    line = IncidentLine(id="1", at="", cause="", node="n3", duration_ms=1, groups=1, sentence=sentence)
+    assert (headline(line), outcome(line)) == ("resource db failed on n3", "group db is online on n1")
