@@ -18,6 +18,8 @@ import pytest
 from own_user import OWN_USER
 from real_nodes.hosted_processes import hosted_processes
 
+from quorate.cli.property_values import given_properties
+from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources.postgresql.main_process import main_process
@@ -200,7 +202,7 @@ async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path)
     foreign = tmp_path / "n1"
     foreign.mkdir()
     (foreign / "letters").touch()
-    replica = postgresql(1, tmp_path, user=OWN_USER, settings=["work_mem=8MB", "fsync=off"])
+    replica = postgresql(1, tmp_path, user=OWN_USER)
     await replica.open()
     with pytest.raises(CannotComeOnlineHere, match="no database"):
         await replica.create()
@@ -211,9 +213,13 @@ async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path)
     assert sorted(os.listdir(tmp_path) + os.listdir(foreign)) == ["PG_VERSION", "letters", "n1"]  # noqa: PTH208
     with pytest.raises(CannotComeOnlineAnywhere, match="not chosen"):
         await replica.online()
-    replica.promotion = Promotion(1, (), 0)
-    with pytest.raises(CannotComeOnlineAnywhere, match="decides about fsync"):
-        await replica.online()
+    with pytest.raises(Refused, match="cannot set FSync, wal_level"):
+        postgresql(1, tmp_path, settings=["work_mem=8MB", "FSync =off", "wal_level=minimal"])
+
+
+def test_entry_of_a_list_can_contain_a_comma() -> None:
+    given = given_properties("--set", [r"settings=work_mem=8MB,search_path=a\,public"], MANIFEST.find)
+    assert given == {"settings": ["work_mem=8MB", "search_path=a,public"]}
 
 
 @pytest.mark.root
@@ -388,6 +394,69 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await second.create()
     await replicas.promote(2, 5)
     assert await writers.lost(2) == set()
+
+
+def change(replica: Postgresql, password: str, **properties: PropertyValue) -> None:
+    """Change properties and the password, as the resource host does."""
+    assert isinstance(replica.context, MemoryContext)
+    replica.context.properties = {**replica.context.properties, **properties}
+    replica.context.secrets = {"replication_password": password}
+
+
+async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:
+    """Ask a standby what the resource host asks it, until a client gets this answer from the node."""
+    async with asyncio.timeout(3 * LIMIT_S):
+        while answer not in await ask(node, statement):
+            await replica.position()
+            assert await replica.fits()
+
+
+@pytest.mark.root
+async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    await first.create()
+    for name, wrong, reason in (("settings", "work_mem=banana", '"work_mem": "banana"'), ("preload", "nil", '"nil"')):
+        change(first, SECRETS["replication_password"], **{name: [wrong]})
+        with pytest.raises(ResourceFailed, match=f"ended during its start: .*{reason}"):
+            await replicas.promote(1, 1)
+        change(first, SECRETS["replication_password"], **{name: []})
+    await replicas.promote(1, 1)
+    await second.rebuild(at(1))
+
+    async def restart_primary(table: str) -> None:
+        await first.offline()
+        await first.online()
+        await ask(1, f"CREATE TABLE {table} AS SELECT 'arrived' AS word")
+        await watch_until(second, 2, f"TABLE {table}", "arrived")
+
+    for replica in (first, second):
+        change(replica, "second password")
+    await restart_primary("after_password")
+
+    # The log needs a higher limit than the properties of the standby have.
+    change(first, "second password", settings=["shared_buffers=16MB", "max_connections=120"])
+    await restart_primary("after_higher_limit")
+    assert await ask(2, "SHOW max_connections") == "120\n"
+
+    # A standby with a lower limit can start, and uses this limit as primary.
+    access: PropertyValue = ["host template1 all all reject", "host all all 127.0.0.0/8 trust"]
+    for replica in (first, second):
+        change(replica, "third password", settings=["shared_buffers=16MB", "max_connections=30"], access=access)
+    await restart_primary("after_lower_limit")
+    await watch_until(second, 2, "\\connect template1", "rejects connection")
+    await first.offline()
+    await replicas.sealed_positions(2)
+    await replicas.promote(2, 2)
+    assert await ask(2, "SHOW max_connections") == "30\n"
+
+    await first.stand_by(at(2))
+    await watch_until(first, 1, "TABLE after_lower_limit", "arrived")
+    for node in (1, 2):
+        (replicas.folder / f"n{node}").rename(replicas.folder / f"away{node}")
+    assert (await first.position(), await first.fits()) == (None, False)
+    assert not await second.looks_alive()
+    with pytest.raises(ResourceFailed, match="are missing"):
+        await second.is_alive()
 
 
 @pytest.mark.root

@@ -15,13 +15,14 @@ from typing import Final
 import pytest
 from real_nodes.hosted_processes import hosted_processes
 
+from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources.redis.manifest import MANIFEST
 from quorate.resources.redis.resource import Redis
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.replicated_type import Promotion, Replica
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere
+from quorate.sdk.resource_type import CannotComeOnlineHere
 
 PORT: Final = 26_379
 SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
@@ -170,15 +171,37 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
     replicas: tuple[Redis, Redis, Redis], tmp_path: Path
 ) -> None:
     (tmp_path / "letters").touch()
-    first, second, _ = replicas
+    _, second, _ = replicas
     folder = str(second.context.properties["data_folder"])
     shutil.copytree(tmp_path, folder)
     shutil.chown(folder, "redis")
     with pytest.raises(CannotComeOnlineHere, match="no data of Redis"):
         await second.create()
     assert os.listdir(folder) == ["letters"]  # noqa: PTH208 - no method of a path in a coroutine
-    wrong = redis(1, tmp_path, settings=["appendonly=no"])
-    wrong.context.processes = first.context.processes  # type: ignore[misc]
-    await wrong.open()
-    with pytest.raises(CannotComeOnlineAnywhere, match="decides about appendonly"):
-        await wrong.create()
+    with pytest.raises(Refused, match="cannot set appendonly, replica-read-only"):
+        redis(1, tmp_path, settings=["appendonly=no", "replica-read-only=no"])
+
+
+@pytest.mark.root
+async def test_standby_takes_changed_properties_and_notices_deleted_data(replicas: tuple[Redis, Redis, Redis]) -> None:
+    first, second, _ = replicas
+    contexts = [replica.context for replica in (first, second) if isinstance(replica.context, MemoryContext)]
+    for context in contexts:
+        context.secrets = {"password": "the former password"}
+    await first.create()
+    await promote(first, 1)
+    await second.rebuild(at(1))
+    await order_of(second)
+    for context in contexts:
+        context.properties, context.secrets = {**context.properties, "settings": ["maxmemory=1gb"]}, SECRETS
+    assert await second.position() is not None, "the standby runs on until the primary stops"
+    await first.offline()
+    await promote(first, 1)
+    await ask(1, "SET", "word", "arrived")
+    async with asyncio.timeout(LIMIT_S):
+        while await ask(2, "GET", "word") != "arrived":
+            await second.position()
+    assert await ask(2, "CONFIG", "GET", "maxmemory") == f"maxmemory\n{1 << 30}"
+
+    shutil.move(folder := second._server.settings.data_folder, f"{folder}-away")
+    assert (await second.position(), await second.fits()) == (None, False)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.configuration import OWN_SETTINGS, ROLE
+from quorate.resources.postgresql.configuration import ROLE
+from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 HELD_BACK: Final = "canceling wait for synchronous replication"
 """A part of the warning that proves that a commit has waited for other nodes."""
@@ -20,6 +21,13 @@ LOADED: Final = "SELECT current_setting('quorate.setting'), current_setting('syn
 Each session reads the files again when the main process of the server tells it to. So when a session sees a new
 setting, the main process has it, too, and passes it on to all later sessions.
 """
+
+
+FINGERPRINT: Final = "SELECT current_setting('quorate.properties', true) WHERE NOT pg_is_in_recovery()"
+"""Return the fingerprint of the properties with which a primary was started. A standby returns no row."""
+
+IS_PAUSED: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
+"""Return a row if a standby has stopped to apply its log."""
 
 
 def promote(generation: int) -> str:
