@@ -16,6 +16,6 @@ def value_text(value: PropertyValue) -> str:
         case bool():
             return "yes" if value else "no"
         case list():
-            return ",".join(str(entry) for entry in value)
+            return ",".join(str(entry).replace(",", "\\,") for entry in value)  # as commands read a list
         case _:
             return str(value)
