@@ -396,6 +396,20 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert await writers.lost(2) == set()
 
 
+@pytest.mark.root
+async def test_rebuilt_standby_keeps_no_entries_of_its_own_in_the_present_generation(replicas: Replicas) -> None:
+    """The recovery before pg_rewind writes entries, and pg_rewind sees no difference within one generation."""
+    first, second = replicas[1], replicas[2]
+    await first.create()
+    await replicas.promote(1, 1)
+    await second.rebuild(at(1))
+    await second.terminate()
+    await ask(1, "CREATE TABLE before AS SELECT 1")
+    await second.rebuild(at(1))
+    await ask(1, "CREATE TABLE after AS SELECT 'arrived'")
+    await watch_until(second, 2, "SELECT * FROM after", "arrived")
+
+
 def change(replica: Postgresql, password: str, **properties: PropertyValue) -> None:
     """Change properties and the password, as the resource host does."""
     assert isinstance(replica.context, MemoryContext)

@@ -100,7 +100,12 @@ class Copies:
             await self._recover()  # pg_rewind would look for the differences in an earlier generation
         words = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
         end = await self._run("copying the differences", "pg_rewind", *words)
-        return "" if end.exit_code == 0 else f"the differences cannot be copied ({end.text})"
+        if end.exit_code != 0:
+            return f"the differences cannot be copied ({end.text})"
+        # pg_rewind compares only generations. If it finds nothing to do, the entries stay that a recovery has just
+        # written here, although the primary has others in their place. It writes this file only if it has copied.
+        copied = await self._server.run("/usr/bin/test", "-e", f"{settings.data_folder}/backup_label")
+        return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
 
     async def end_standby(self) -> None:
         """Let the data of a former standby be those of a primary. The server is stopped. Raise ResourceFailed."""
