@@ -211,7 +211,9 @@ class ClusterView:
                     self._count_group(group)
             elif rest.startswith("replica/"):
                 resource = rest.removeprefix("replica/")
-                put(self.replicas.setdefault(resource, {}), int(node), ReplicaFact)
+                reports = dict(self.replicas.get(resource, {}))  # copies of this view share the former table
+                put(reports, int(node), ReplicaFact)
+                self.replicas[resource] = reports
                 self._touch_group_of(resource)
             elif rest == "quorum":
                 put(self.quorum_facts, int(node), QuorumFact)

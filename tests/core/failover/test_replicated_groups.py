@@ -501,7 +501,9 @@ def test_forecast_says_that_a_complete_replica_takes_over() -> None:
     cluster.run()
     cluster.write(5)  # the replicas have not reported these changes yet
     time = decision_time_at(cluster.view, cluster.wall_s(), {}, {})
+    reports = dict(cluster.view.replicas["r"])
     assert find_groups_without_target(cluster.view, time).without == {}
+    assert cluster.view.replicas["r"] == reports, "predicted answers must never count in a real choice"
     loss = loss_of(cluster.view, {1}, time, needs_majority=False)
     assert [(step.what, step.target) for step in loss.prediction.steps] == [("move", 2), ("start", 2)]
 
@@ -546,3 +548,27 @@ def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it
     promotion = replicas.promotion(spec, cluster.incarnation(1))
     assert promotion is not None
     assert promotion.setting == ALONE
+
+
+@pytest.mark.parametrize("late", [2, 3])
+def test_planned_move_waits_a_moment_for_replicas_that_answer_late(late: int) -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.silent = {late}
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster.run()
+    assert cluster.view.assignments["g"].record.phase == "choose"
+    cluster.silent = set()
+    cluster.run()
+    assert cluster.durability == (any_one_of(2, 1, 3),)
+
+
+def test_planned_move_goes_on_without_a_replica_that_stays_silent() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.silent = {3}
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster.run()
+    cluster.now += 1.1
+    cluster.run()
+    assert (cluster.view.assignments["g"].record.owner, cluster.view.assignments["g"].record.phase) == (2, "run")

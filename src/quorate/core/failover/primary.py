@@ -21,7 +21,9 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.failover.replica_answers import (
+    MEMBERS_ANSWER_WITHIN_S,
     ReplicaAnswers,
+    awaits_members,
     late_answers_until_s,
     missing_reasons,
     primary_data_lost,
@@ -97,6 +99,8 @@ def choose_primary(
         until_s := late_answers_until_s(view, now, found, decision_time)
     ):
         return DecisionResult(waits=(accepted, *missing), next_check_s=until_s)
+    if decision_time.wall_s < (until_s := now.at_s + MEMBERS_ANSWER_WITHIN_S) and awaits_members(view, found):
+        return DecisionResult(next_check_s=until_s)
     return _with_newest_replica(placement_state, group, now, found, accepted, decision_time)
 
 

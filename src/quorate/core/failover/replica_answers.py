@@ -20,6 +20,13 @@ ANSWER_WITHIN_S: Final = 30.0
 A replica answers within a second. After a crash of its machine, it needs longer, because it first processes its log.
 """
 
+MEMBERS_ANSWER_WITHIN_S: Final = 1.0
+"""How long the choice waits for working replicas whose answers it does not need.
+
+In a planned move, the former primary can answer first. Without the other answers, it would be chosen again, or the new
+primary would rely on it alone, and wait for its restart.
+"""
+
 
 class ReplicaAnswers(LocalValue, kw_only=True):
     """What the replicas of one resource have answered under the present assignment."""
@@ -69,6 +76,15 @@ def late_answers_until_s(
     )
     since_s = (max(now.at_s, decision_time.up_since_s.get(node, 0.0)) for node in silent)
     return max((at_s + ANSWER_WITHIN_S for at_s in since_s), default=0.0)
+
+
+def awaits_members(view: ClusterView, found: ReplicaAnswers) -> bool:
+    """Return True if a replica has not answered yet, although it works and has followed the former primary."""
+    members = {node for one in found.record.durability[-1:] for node in one.setting.members}
+    return any(
+        node in members and node not in found.positions and fact.is_intact(found.record.data)
+        for node, fact in present_facts(view, found.spec.id).items()
+    )
 
 
 def missing_reasons(view: ClusterView, found: ReplicaAnswers) -> tuple[Reason, ...]:
