@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+from promises import check_nothing_lost
 from real_nodes.made_labs import namespaced
 from real_nodes.under_watch import Cluster
 
@@ -172,7 +173,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             shell("node1", f"cat /dev/zero > {DISK}/other")
             scenario.until("the group leaves the full disk", lambda: owner() not in {"", "node1"}, 60)
             assert clients.can_write()
-            assert clients.lost() == set()
+            check_nothing_lost(clients.lost())
             shell("node1", f"rm {DISK}/other")
             trial.wait_for_replicas()
 
@@ -182,7 +183,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             scenario.cli(1, "group", "online", "db")
             scenario.until("the group leaves the node without data", lambda: owner() not in {"", former}, 60)
             assert clients.can_write()
-            assert clients.lost() == set()
+            check_nothing_lost(clients.lost())
             trial.wait_for_replicas()
 
         # No node has the data any more. The proposed commands help.

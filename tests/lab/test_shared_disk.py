@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 
 import pytest
+from promises import check_nothing_lost
 from real_nodes.made_labs import namespaced, node_states, quorate_output, shown
 from real_nodes.under_watch import until
 
@@ -84,7 +85,7 @@ def check_that_nothing_is_lost(disk: SharedDisks, number: int) -> None:
     confirmed = (disk.lab.folder / "shared/confirmed").read_text().splitlines()
     stored = set(run(disk, number, "cat", f"{POINT}/log").splitlines())
     assert len(confirmed) > 10
-    assert [line for line in confirmed if line not in stored] == []
+    check_nothing_lost([line for line in confirmed if line not in stored])
 
 
 def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: SharedDisks) -> None:
@@ -99,7 +100,9 @@ def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: 
     until("node2 has the group", lambda: owner(disk, 2) == "node2", LIMIT_S)
     check_that_nothing_is_lost(disk, 2)
     confirmed = "".join(LINE.format(number) for number in range(sum(probe.ok for probe in read(record))))
-    assert run(disk, 2, "cat", f"{SHARE}/log").startswith(confirmed)
+    stored = run(disk, 2, "cat", f"{SHARE}/log")
+    check_nothing_lost(set(confirmed.splitlines()) - set(stored.splitlines()))
+    assert stored.startswith(confirmed)
 
 
 def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDisks) -> None:

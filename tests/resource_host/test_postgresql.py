@@ -16,6 +16,7 @@ from typing import Final
 
 import pytest
 from own_user import OWN_USER
+from promises import check_nothing_lost
 from real_nodes.hosted_processes import hosted_processes
 
 from quorate.cli.property_values import given_properties
@@ -333,7 +334,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert not readers[other].done()
     writers.start(newest)
     await writers.more()
-    assert await writers.lost(newest) == set()
+    check_nothing_lost(await writers.lost(newest))
     assert created is not None
     assert {position.data for position in sealed.values()} == {created.data}
 
@@ -376,7 +377,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     position = await first.position()
     assert position is not None
     assert position.order[0] == 5
-    assert await writers.lost(1) == set()
+    check_nothing_lost(await writers.lost(1))
 
     # The data of a replica are missing when it is sealed, and return later.
     await first.terminate()
@@ -393,7 +394,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await second.offline()
     await second.create()
     await replicas.promote(2, 5)
-    assert await writers.lost(2) == set()
+    check_nothing_lost(await writers.lost(2))
 
 
 @pytest.mark.root
@@ -519,7 +520,7 @@ async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(
         sealed = await replicas.sealed_positions(2, 3)
         newest = max(sealed, key=lambda node: sealed[node].order)
         await replicas.promote(newest, 2, 5 - newest)
-        assert await writers.lost(newest) == set()
+        check_nothing_lost(await writers.lost(newest))
     finally:
         await replicas[1].terminate()
         await execute("umount", "--lazy", str(own))
@@ -557,6 +558,6 @@ async def test_no_acknowledged_row_is_lost_in_two_hundred_random_failures(replic
         if failure.startswith("wakes"):
             await replicas[primary].terminate()
         await writers.stop()
-        assert await writers.lost(newest) == set(), (failure, primary, newest, generation)
+        check_nothing_lost(await writers.lost(newest))
         primary = newest
     print(f"{len(writers.acknowledged)} acknowledged rows")

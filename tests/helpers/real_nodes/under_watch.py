@@ -11,6 +11,8 @@ import json
 import threading
 from collections.abc import Callable, Iterator
 
+from promises import check_one_owner, check_probes
+
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.probes.probing import probing
 from quorate.lab.process_watch import ProcessWatch, group_processes
@@ -142,11 +144,12 @@ def under_watch(cluster: Cluster) -> Iterator[None]:
     path = cluster.scenario.record_path
     path.unlink(missing_ok=True)
     watch = ProcessWatch(cluster.lab)
-    with probing(cluster.lab, TARGET, path), watch.running():
-        try:
-            cluster.until_answering(PREFERRED_NODE)
-            yield
-        finally:
-            cluster.restore()
-    assert outages.both_active(outages.read(path)) == []
-    assert watch.active_on_two_nodes == []
+    with contextlib.ExitStack() as checks:  # the checks also run if the test has failed: two owners are likeliest then
+        checks.callback(check_probes, path)
+        checks.callback(check_one_owner, watch.active_on_two_nodes)
+        with probing(cluster.lab, TARGET, path), watch.running():
+            try:
+                cluster.until_answering(PREFERRED_NODE)
+                yield
+            finally:
+                cluster.restore()

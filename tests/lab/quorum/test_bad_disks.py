@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from promises import check_nothing_lost
 from real_nodes.made_labs import on_loopback
 from real_nodes.own_member import file_paths, member_of
 from real_nodes.under_watch import until
@@ -97,7 +98,7 @@ def whole_again(lab: Lab, acknowledged: list[str]) -> None:
     """Check that the member of node3 answers, votes, and has every acknowledged key."""
     until("nothing is wrong with it any more", lambda: fault(lab, 1) == "", LIMIT_S)
     until("all vote", lambda: len(status(lab, 1)["store"]["voters_up"]) == 3, LIMIT_S)
-    assert set(acknowledged) <= set(access(lab, 3))
+    check_nothing_lost(set(acknowledged) - set(access(lab, 3)))
     assert [node["state"] for node in status(lab, 1)["nodes"]] == ["up", "up", "up"]
 
 

@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from promises import check_nothing_lost
 from real_nodes import store_writer
 from real_nodes.under_watch import Cluster, until
 
@@ -65,4 +66,4 @@ def test_every_acknowledged_write_survives_the_kill_of_any_member(three_machines
             check=True,
             timeout=30,
         )
-        assert acknowledged - {int(line) for line in done.stdout.split()} == set()
+        check_nothing_lost(acknowledged - {int(line) for line in done.stdout.split()})

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from promises import check_nothing_lost, check_probes
 from real_nodes.following_remedies import solve
 from real_nodes.made_labs import namespaced
 from real_nodes.under_watch import INTERRUPTION_MS, Cluster
@@ -34,7 +35,7 @@ def two() -> Iterator[Scenario]:
         start_writer(scenario, "node1", "many", 60.0, count=1_100)  # from now on a temporary member needs a snapshot
         with probing(scenario.lab, TARGET, scenario.record_path):
             yield scenario
-        assert outages.both_active(outages.read(scenario.record_path)) == []
+        check_probes(scenario.record_path)
 
 
 def either(scenario: Scenario) -> bool:
@@ -112,7 +113,7 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     path = start_writer(two, "node1", "owner-dies", 30.0)
     two.lab.power_off("node1")
     two.until("the group answers from the other node", lambda: two.answering() == "node2")
-    assert lost(two, "node2", path) == ""
+    check_nothing_lost(lost(two, "node2", path).split())
     two.until(
         "node2 is told to go on alone", lambda: "node2 goes on alone" in str(two.ask("quorum", "show")["sentences"])
     )
@@ -121,7 +122,7 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     alone = start_writer(two, "node2", "alone", 5.0)
     two.lab.power_on("node1", PROGRAM)
     two.until("either may go on alone", lambda: either(two), 90.0)
-    assert lost(two, "node1", alone) == ""
+    check_nothing_lost(lost(two, "node1", alone).split())
 
 
 @pytest.mark.conformance("QU-28")
@@ -159,7 +160,7 @@ def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(t
     two.until("one goes on alone", lambda: bool(alone(two)))
     two.lab.heal()
     two.until("either may go on alone", lambda: either(two), 90.0)
-    assert lost(two, "node1", path) == ""
+    check_nothing_lost(lost(two, "node1", path).split())
 
 
 def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Scenario) -> None:

@@ -11,9 +11,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from promises import check_probes
 from real_nodes.made_labs import namespaced
 
-from quorate.lab import backends, outages
+from quorate.lab import backends
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
@@ -30,7 +31,7 @@ def two() -> Iterator[Scenario]:
         scenario.make_group("node1")
         with probing(scenario.lab, TARGET, scenario.record_path):
             yield scenario
-        assert outages.both_active(outages.read(scenario.record_path)) == []
+        check_probes(scenario.record_path)
 
 
 @pytest.fixture(autouse=True)
