@@ -8,11 +8,12 @@ import selectors
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, ServiceEnd, require_root
+from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
 
 from quorate.adapters import file_systems
 from quorate.files.mounts import mounts_of_device
@@ -118,6 +119,28 @@ def test_disk_that_is_mounted_elsewhere_is_refused(service: ServiceEnd, disk: tu
     subprocess.run(("mount", "--mkdir", disk[0], elsewhere), check=True)
     service.send(opened(disk, tmp_path / "data"), Online("r", 1))
     assert f"already mounted on {elsewhere}" in service.state(ReportedState.FAILED).detail
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_disk_is_found_by_its_uuid_or_label_unless_a_copy_has_the_same_name(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    point, unique = tmp_path / "data", str(uuid.uuid4())
+    subprocess.run(("tune2fs", "-U", unique, "-L", f"a: {unique[:8]}", disk[0]), check=True, capture_output=True)
+    for name in (f"UUID={unique}", f"LABEL=a: {unique[:8]}"):
+        bring_online(service, opened((name, "ext4"), point))
+        assert point.stat().st_dev == file_systems.device_number(disk[0])
+        service.send(Offline("r", 1))
+        service.state(ReportedState.OFFLINE)
+        assert file_systems.is_released(disk[0])
+    words = ("losetup", "--find", "--show", "--read-only", str(tmp_path / "image"))
+    copy = subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
+    try:
+        service.send(Online("r", 2))
+        refusal = service.state(ReportedState.CANNOT_HERE).detail
+    finally:
+        subprocess.run(("losetup", "--detach", copy), check=True)
+    assert f"several disks have this name: {', '.join(sorted((disk[0], copy)))}" in refusal
 
 
 def test_missing_disk_cannot_come_online_on_this_node(service: ServiceEnd, tmp_path: Path) -> None:

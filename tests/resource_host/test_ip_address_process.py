@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from pathlib import Path
 
 import pytest
@@ -117,3 +118,23 @@ def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
     finally:
         guard.close()
         other.close()
+
+
+@pytest.mark.root
+def test_missing_prefix_length_is_taken_from_the_interface(cable: tuple[Namespace, Namespace], tmp_path: Path) -> None:
+    owner, _ = six(cable)
+    run("ip", "-n", owner.name, "address", "add", "198.51.100.1/26", "dev", "link0")
+    cases: dict[str, dict[str, PropertyValue]] = {
+        "198.51.100.7/26": {"address": "198.51.100.7"},
+        "198.51.100.8/26": {"address": "198.51.100.8", "network": "link0"},
+        "198.51.100.9/26": {"address": "198.51.100.9", "network": "198.51.100.0/24"},
+        f"{ADDRESS_6}/64": {"address": ADDRESS_6},
+    }
+    with HostUnderTest(tmp_path, prefix=("ip", "netns", "exec", owner.name)) as host:
+        service = host.connect()
+        for number, properties in enumerate(cases.values()):
+            bring_online(service, Open(f"r{number}", "ip_address", "address", {**properties, "probe_limit_ms": 0}))
+        with contextlib.closing(owner.inside(RouteSocket)) as routes:
+            assert {f"{one.address}/{one.prefix_length}" for one in routes.addresses()} >= cases.keys()
+        service.send(Open("r", "ip_address", "far", {"address": "198.51.100.200", "network": "link0"}), Online("r", 1))
+        assert "set prefix_length" in service.state(ReportedState.CANNOT_HERE).detail

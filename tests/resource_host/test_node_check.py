@@ -75,7 +75,10 @@ async def test_program_must_be_an_executable_file_and_its_user_must_exist(tmp_pa
 
 async def test_mount_point_may_be_missing_but_must_not_hide_files(tmp_path: Path) -> None:
     asked = {"device": "/dev/disk/by-id/none", "mount_point": str(tmp_path / "data")}
-    assert await results("file_system", **asked) == {"disk_exists": (False, ""), "mount_point_usable": (True, "")}
+    assert await results("file_system", **asked) == {
+        "disk_exists": (False, "this node cannot use /dev/disk/by-id/none: No such file or directory"),
+        "mount_point_usable": (True, ""),
+    }
     (tmp_path / "data").mkdir()
     (tmp_path / "data/file").touch()
     found = await results("file_system", **{**asked, "device": "server:/folder", "file_system": "nfs"})

@@ -8,7 +8,6 @@ import time
 import msgspec
 import pytest
 
-from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.resources import (
@@ -166,11 +165,6 @@ async def test_address_in_use_fails_with_the_hardware_address_that_answered() ->
 async def test_address_cannot_come_online_on_a_node_without_a_matching_interface() -> None:
     outcome = await run_calls(IpAddress, ADDRESS, World(has_interface=False), "online")
     assert isinstance(outcome.problem, CannotComeOnlineHere)
-
-
-async def test_address_without_prefix_length_and_subnet_mask_is_refused() -> None:
-    with pytest.raises(Refused, match="prefix_length or subnet_mask"):
-        await run_calls(IpAddress, {"address": "192.0.2.7"}, World(), "online")
 
 
 @pytest.mark.conformance("RT-06")

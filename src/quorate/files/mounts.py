@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import Final
 
 MOUNTS: Final = Path("/proc/self/mountinfo")
+TAGS: Final = ("UUID=", "LABEL=")
+"""The beginnings of the names by which a file system can be found on any disk."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +65,7 @@ def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTS) -> list[M
 
 def is_network_source(device: str) -> bool:
     """Return True for the source of a network file system, such as server:/folder or //server/share."""
-    return not device.startswith("/") or device.startswith("//")
+    return not device.startswith(("/", *TAGS)) or device.startswith("//")
 
 
 def mounts_of_source(source: str, mountinfo: Path = MOUNTS) -> list[Mount]:

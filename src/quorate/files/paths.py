@@ -49,6 +49,11 @@ class FileLocation:
     guarded: bool
     """True if only root can replace the file with this name."""
 
+    @property
+    def path(self) -> str:
+        """Return the path without links, as the kernel shows it now. Raises OSError."""
+        return f"{os.readlink(f'/proc/self/fd/{self.folder}').rstrip('/')}/{self.name}"  # noqa: PTH115 - see above
+
 
 @contextlib.contextmanager
 def locate_file(path: str, *, follow: bool = True, make_folders: bool = False) -> Iterator[FileLocation]:

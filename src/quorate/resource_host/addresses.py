@@ -202,12 +202,18 @@ class HostedAddresses(Addresses):
     def find_interface(self, address: str, prefix_length: int, network: str) -> ServiceAddress:
         address = str(ipaddress.ip_address(address))  # in the form that the kernel uses
         links = {link.index: link for link in self._address_table.links()}
-        chosen = self._choose(links, address, prefix_length, network)
-        if chosen is None:
-            wanted = f"network {network}" if network else f"the subnet of {address}/{prefix_length}"
+        own = self._own_addresses(links, address, prefix_length, network)
+        chosen = next((link for link in links.values() if link.name == network), None)
+        if chosen is None and not own:
+            subnet = f"{address}/{prefix_length}" if prefix_length else address
+            wanted = f"network {network}" if network else f"the subnet of {subnet}"
             raise NoInterface(f"this node has no network interface in {wanted}")
+        chosen = chosen or links[own[0].interface_index]
         if not chosen.has_link:
             raise NoInterface(f"network interface {chosen.name} has no link")
+        lengths = (one.prefix_length for one in own if one.interface_index == chosen.index and _is_near(address, one))
+        if not (prefix_length := prefix_length or next(lengths, 0)):
+            raise NoInterface(f"{chosen.name} has no address in the subnet of {address}; set prefix_length")
         return ServiceAddress(address, prefix_length, chosen.index, chosen.name)
 
     @override
@@ -276,25 +282,25 @@ class HostedAddresses(Addresses):
     def link_up(self, address: ServiceAddress) -> bool:
         return any(link.index == address.interface_index and link.has_link for link in self._address_table.links())
 
-    def _choose(self, links: dict[int, Link], address: str, prefix_length: int, network: str) -> Link | None:
-        """Return the interface with the name `network`, or else an interface that has its own address in that network.
+    def _own_addresses(
+        self, links: dict[int, Link], address: str, prefix_length: int, network: str
+    ) -> list[InterfaceAddress]:
+        """Return the other addresses of this node that are on the interface or in the subnet `network`.
 
-        If several interfaces are possible, prefer one with a link, and then one whose address has the longest prefix.
+        Without `network`, the subnet is that of the address. Addresses with a link come first, then longer prefixes.
         """
-        named = next((link for link in links.values() if link.name == network), None)
-        if named is not None:
-            return named
-        try:
-            subnet = ipaddress.ip_network(network or f"{address}/{prefix_length}", strict=False)
-        except ValueError:
-            return None
-        own = [
-            entry
-            for entry in self._address_table.addresses()
-            if entry.address != address and ipaddress.ip_address(entry.address) in subnet
-        ]
-        own.sort(key=lambda entry: (not links[entry.interface_index].has_link, -entry.prefix_length))
-        return links[own[0].interface_index] if own else None
+        own = [entry for entry in self._address_table.addresses() if entry.address != address]
+        if any(link.name == network for link in links.values()):
+            own = [entry for entry in own if links[entry.interface_index].name == network]
+        elif not network and not prefix_length:
+            own = [entry for entry in own if _is_near(address, entry)]
+        else:
+            try:
+                subnet = ipaddress.ip_network(network or f"{address}/{prefix_length}", strict=False)
+            except ValueError:
+                return []
+            own = [entry for entry in own if ipaddress.ip_address(entry.address) in subnet]
+        return sorted(own, key=lambda entry: (not links[entry.interface_index].has_link, -entry.prefix_length))
 
     async def _announce(self, address: ServiceAddress, may_announce: Callable[[], bool]) -> None:
         with contextlib.suppress(OSError):  # the link may go down meanwhile; the address is then reported as lost
@@ -308,3 +314,8 @@ class HostedAddresses(Addresses):
 
 def _on_interface(address: ServiceAddress) -> InterfaceAddress:
     return InterfaceAddress(address.interface_index, address.address, address.prefix_length)
+
+
+def _is_near(address: str, own: InterfaceAddress) -> bool:
+    """Return True if an address is in the subnet of an address of this node."""
+    return ipaddress.ip_address(address) in ipaddress.ip_network((own.address, own.prefix_length), strict=False)

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems
+from quorate.adapters.device_names import find_device
 from quorate.files.mounts import Mount, is_network_source
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.sdk.facilities import HoldRefused
@@ -49,6 +50,10 @@ class HostedMounts(Mounts):
         self._lease_is_valid = lease_is_valid
         self._log = log
         self._held: dict[str, FileSystemHolding | NetworkFileSystemHolding] = {}
+
+    @override
+    async def find(self, name: str) -> str:
+        return await find_source(name)
 
     @override
     def fault(self, device: str, point: str) -> str:
@@ -194,6 +199,14 @@ class HostedMounts(Mounts):
         holding = self._held.pop(path, None)
         if holding is not None:
             await self._holdings.release(self._resource_id, holding)
+
+
+async def find_source(name: str) -> str:
+    """Return the kernel's path of a disk, or the source of a network file system. Raises DeviceMissing."""
+    try:
+        return name if is_network_source(name) else await find_device(name)
+    except OSError as problem:
+        raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
 
 
 def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:

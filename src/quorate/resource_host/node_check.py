@@ -18,6 +18,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
 from quorate.resource_host.addresses import AddressTable, HostedAddresses
 from quorate.resource_host.holdings import HoldingsClient
+from quorate.resource_host.mounts import find_source
 from quorate.resource_host.type_code import call_type, readable
 from quorate.resource_host.units import HostedUnits
 from quorate.resources import UnknownType, find_type
@@ -53,6 +54,14 @@ class _VisibleUnits(MemoryUnits):
         return await self._units.running(unit)
 
 
+class _VisibleMounts(MemoryMounts):
+    """Finds the disks of this node, but cannot mount or unmount them."""
+
+    @override
+    async def find(self, name: str) -> str:
+        return await find_source(name)
+
+
 class _LookingContext(RecordingContext):
     """A context whose facilities look at this node, but refuse to change it."""
 
@@ -65,7 +74,7 @@ class _LookingContext(RecordingContext):
         self.addresses = HostedAddresses("", table, holdings, lambda: False)
         self.units = _VisibleUnits(world, HostedUnits("", holdings, lambda: False))
         self.processes = MemoryProcesses(world)
-        self.mounts = MemoryMounts(world)
+        self.mounts = _VisibleMounts(world)
         self.reservations = MemoryReservations(world)
         self.stored_values = MemoryValues()
 

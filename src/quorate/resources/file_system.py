@@ -42,8 +42,8 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.FILE_SYSTEM_SOURCE,
             required=True,
             example="device=/dev/disk/by-id/wwn-0x5000c500a1b2c3d4",
-            words="block device; a name below /dev/disk/by-id is the same on every node; or the source of a network "
-            "file system: SERVER:/FOLDER or //SERVER/SHARE",
+            words="block device, by a name that is the same on every node: below /dev/disk/by-id, UUID=… or LABEL=…; "
+            "or the source of a network file system: SERVER:/FOLDER or //SERVER/SHARE",
         ),
         PropertyDefinition(
             name="mount_point",
@@ -101,7 +101,21 @@ class FileSystem(ResourceType):
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
         """Check if this node has the disk, and if the folder can be its mount point."""
-        return _checks(self.read_settings(Settings))
+        settings = self.read_settings(Settings)
+        fault = _mount_point_fault(Path(settings.mount_point))
+        words = f"{settings.mount_point} can be the mount point"
+        folder = NodeCheck(
+            code="mount_point_usable", words=words, passed=not fault, reason=fault, property="mount_point"
+        )
+        if is_network_source(settings.device):
+            return (folder,)
+        try:
+            await self.context.mounts.find(settings.device)
+            fault = ""
+        except DeviceMissing as problem:
+            fault = str(problem)
+        words = f"the disk {settings.device} exists"
+        return NodeCheck(code="disk_exists", words=words, passed=not fault, reason=fault, property="device"), folder
 
     @override
     async def online(self) -> None:
@@ -115,13 +129,11 @@ class FileSystem(ResourceType):
                 f"{settings.device} cannot have a file system of the kind {settings.file_system}; set file_system to "
                 f"one of these: {kinds}"
             )
-        self._device = settings.device
-        if not on_server:
-            await reserve(self.context, settings.device, settings.reservation)
         try:
-            await self.context.mounts.mount(
-                settings.device, settings.mount_point, settings.file_system, settings.options
-            )
+            self._device = await self.context.mounts.find(settings.device)
+            if not on_server:
+                await reserve(self.context, self._device, settings.reservation)
+            await self.context.mounts.mount(self._device, settings.mount_point, settings.file_system, settings.options)
         except DeviceMissing as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
         except MountFailed as problem:
@@ -165,24 +177,13 @@ class FileSystem(ResourceType):
         settings = self.read_settings(Settings)
         if problem := await self._problem():
             raise ResourceFailed(problem)
-        if not await self.context.mounts.answers(settings.device, settings.mount_point):
+        if not await self.context.mounts.answers(self._device, settings.mount_point):
             raise ResourceFailed(f"the server of {settings.device} does not answer")
         return True
 
     async def _problem(self) -> str:
-        settings = self.read_settings(Settings)
-        return self.context.mounts.fault(
-            settings.device, settings.mount_point
-        ) or await self.context.reservations.fault(settings.device)
-
-
-def _checks(settings: Settings) -> tuple[NodeCheck, ...]:
-    fault, words = _mount_point_fault(Path(settings.mount_point)), f"{settings.mount_point} can be the mount point"
-    folder = NodeCheck(code="mount_point_usable", words=words, passed=not fault, reason=fault, property="mount_point")
-    if is_network_source(settings.device):
-        return (folder,)
-    exists, words = Path(settings.device).is_block_device(), f"the disk {settings.device} exists"
-    return NodeCheck(code="disk_exists", words=words, passed=exists, property="device"), folder
+        point = self.read_settings(Settings).mount_point
+        return self.context.mounts.fault(self._device, point) or await self.context.reservations.fault(self._device)
 
 
 def _mount_point_fault(folder: Path) -> str:

@@ -42,7 +42,6 @@ MANIFEST: Final = Manifest(
     handle_kinds=("address",),
     separate_monitor=False,
     can_adopt=True,
-    one_of=(("prefix_length", "subnet_mask"),),
     timeouts=Timeouts(looks_alive_poll_interval_ms=5_000, is_alive_poll_interval_ms=60_000),
     properties=(
         PropertyDefinition(
@@ -60,7 +59,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.IPV4_MASK,
             default="",
-            words="subnet mask of an IPv4 address; give this or prefix_length",
+            words="subnet mask of an IPv4 address, instead of prefix_length",
         ),
         PropertyDefinition(
             name="prefix_length",
@@ -70,7 +69,7 @@ MANIFEST: Final = Manifest(
             default=0,
             minimum=0,
             maximum=128,
-            words="prefix length of the subnet; 0: use subnet_mask",
+            words="prefix length of the subnet; 0: use subnet_mask, or else that of the network interface",
         ),
         PropertyDefinition(
             name="network",
@@ -134,7 +133,8 @@ class IpAddress(ResourceType):
     async def check_node(self) -> tuple[NodeCheck, ...]:
         """Check if this node has a network interface for the address, and if no machine uses the address."""
         settings = self.read_settings(Settings)
-        words = f"a network interface for {settings.address}/{settings.prefix_bits()} works"
+        bits = settings.prefix_bits()
+        words = f"a network interface for {settings.address}{f'/{bits}' if bits else ''} works"
         try:
             address = self._find_interface(settings)
         except ResourceProblem:
@@ -256,8 +256,6 @@ class IpAddress(ResourceType):
 
     def _find_interface(self, settings: Settings) -> ServiceAddress:
         bits = settings.prefix_bits()
-        if not bits:
-            raise CannotComeOnlineAnywhere("neither subnet_mask nor prefix_length is set")
         address = ipaddress.ip_address(settings.address)
         if settings.subnet_mask and address.version == 6:
             raise CannotComeOnlineAnywhere("an IPv6 address needs prefix_length, not subnet_mask")

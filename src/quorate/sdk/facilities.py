@@ -247,7 +247,8 @@ class Addresses(Protocol):
         """Find the network interface of this node to which an address can be added.
 
         `network` is the name of an interface or of a network. If `network` is empty, the interface in the subnet of the
-        address is used. Raise NoInterface.
+        address is used. If `prefix_length` is 0, it is taken from the interface's own address in this subnet. Raise
+        NoInterface.
         """
         ...
 

@@ -211,7 +211,7 @@ class MemoryAddresses(Addresses):
     def find_interface(self, address: str, prefix_length: int, network: str) -> ServiceAddress:
         if not self._world.has_interface:
             raise NoInterface(f"no interface for {address}/{prefix_length} on {network or 'this node'}")
-        return ServiceAddress(address, prefix_length, 1, network or "memory0")
+        return ServiceAddress(address, prefix_length or 24, 1, network or "memory0")
 
     @override
     async def protect(self, address: ServiceAddress) -> None:
@@ -293,6 +293,10 @@ class MemoryMounts(Mounts):
     def __init__(self, world: World) -> None:
         self._world = world
         self.mounted: dict[str, str] = dict(world.mounts)
+
+    @override
+    async def find(self, name: str) -> str:
+        return name
 
     @override
     def fault(self, device: str, point: str) -> str:

@@ -25,6 +25,14 @@ class DeviceMissing(FacilityError):
 class Mounts(Protocol):
     """Mounts the file systems of one resource."""
 
+    async def find(self, name: str) -> str:
+        """Return the `device` for the other methods. `name` can also be a link, `UUID=…` or `LABEL=…`.
+
+        Keep the result until the file system is released, because a name can lead to another disk later. Raise
+        DeviceMissing.
+        """
+        ...
+
     def fault(self, device: str, point: str) -> str:
         """Return why the file system on this device does not work, or an empty text if it works."""
         ...

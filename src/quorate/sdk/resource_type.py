@@ -241,8 +241,8 @@ class ResourceType(ABC):
         """Check if this node has what the resource needs, before somebody creates the resource.
 
         A process of its own calls only this method. People wait for the answer, so be quick: after one or two seconds,
-        the process is killed. Change nothing: the facilities of the context find interfaces, addresses and units, and
-        refuse everything else. Secrets are not set.
+        the process is killed. Change nothing: the facilities of the context find interfaces, addresses, disks and
+        units, and refuse everything else. Secrets are not set.
         """
         return ()
 

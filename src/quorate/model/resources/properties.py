@@ -16,6 +16,7 @@ from quorate.model.resources.health_check import read_health_check
 
 _WORD: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 _DNS_LABEL: Final = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?")
+_DISK_TAG: Final = re.compile(r"(UUID|LABEL)=[^\"'\n]+")
 _NETWORK_SOURCE: Final = re.compile(r"[^\s/:][^\s/]*:[^\s]*")
 """SERVER:/FOLDER, where the server can be an IPv6 address in brackets, or a user and a server: USER@SERVER:/FOLDER."""
 _PLAIN_PATH: Final = re.compile(r"(/[\w.+@=,-]+( +[\w.+@=,-]+)*)+")
@@ -58,7 +59,7 @@ class PropertyForm(enum.Enum):
     """An absolute path without characters that have a meaning in configuration files."""
     SHARE_NAME = "share_name"
     FILE_SYSTEM_SOURCE = "file_system_source"
-    """The path of a block device, or the source of a network file system."""
+    """The path of a block device, the UUID or label of its file system, or the source of a network file system."""
     DNS_NAME = "dns_name"
     WORD = "word"
     """A name without spaces, commas or equals signs."""
@@ -156,7 +157,7 @@ _FORM_WORDS: Final = {
     PropertyForm.NETWORK: "an address or a network, such as 192.0.2.7 or 192.0.2.0/24",
     PropertyForm.PLAIN_PATH: "an absolute path without .. (letters, digits, blanks and . _ - + @ = ,)",
     PropertyForm.SHARE_NAME: "a word of at most 63 characters, but not global, homes or printers",
-    PropertyForm.FILE_SYSTEM_SOURCE: "the absolute path of a device, SERVER:/FOLDER or //SERVER/SHARE",
+    PropertyForm.FILE_SYSTEM_SOURCE: "the absolute path of a device, UUID=…, LABEL=…, SERVER:/FOLDER or //SERVER/SHARE",
     PropertyForm.WORD: "a word of at most 63 characters (letters, digits and . _ -)",
     PropertyForm.QUANTITY: "text of the form NAME=NUMBER (a whole number with at most 15 digits)",
 }
@@ -238,7 +239,7 @@ def _has_form(form: PropertyForm, text: str) -> bool:
         case PropertyForm.PLAIN_PATH:
             return bool(_PLAIN_PATH.fullmatch(text)) and not {".", ".."}.intersection(text.split("/"))
         case PropertyForm.FILE_SYSTEM_SOURCE:
-            return text.startswith("/") or bool(_NETWORK_SOURCE.fullmatch(text))
+            return text.startswith("/") or bool(_DISK_TAG.fullmatch(text) or _NETWORK_SOURCE.fullmatch(text))
         case PropertyForm.SHARE_NAME:
             return bool(_WORD.fullmatch(text)) and text.casefold() not in _RESERVED_SHARES
         case PropertyForm.WORD:

@@ -81,7 +81,7 @@ def _with_address(answers: Answers) -> tuple[NewResource, ...]:
     if not address:
         return ()
     made = _resource(answers, "address", "ip_address", (), address=address)
-    bits = int(prefix) if prefix.isascii() and prefix.isdigit() else (128 if ":" in address else 24)
+    bits = int(prefix) if prefix.isascii() and prefix.isdigit() else 0
     return (replace(made, properties={**made.properties, "prefix_length": bits}),)
 
 

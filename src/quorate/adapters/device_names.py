@@ -1,0 +1,66 @@
+"""Find the block device that a name means: a path, `UUID=…` or `LABEL=…`.
+
+The disks themselves are asked for their UUID and label, and not udev. Its links below /dev/disk are missing if another
+node has made the file system, and they lead to any of several disks with the same name.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import os
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.file_systems import device_number
+from quorate.files.mounts import TAGS
+from quorate.files.paths import locate_file
+
+SEARCH_LIMIT_S: Final = 10.0
+"""Seconds in which all disks of the machine must have told their names."""
+_NOT_FOUND: Final = 2
+"""The exit status of blkid if no disk has the name."""
+
+
+async def find_device(name: str) -> str:
+    """Return the path that the kernel uses for a block device.
+
+    Raises FileNotFoundError if this machine has no such device now, and OSError for other problems: a link of an
+    ordinary user, or several disks with this name.
+    """
+    found = await _devices_with(name) if name.startswith(TAGS) else [name]
+    if not found:
+        raise FileNotFoundError(errno.ENOENT, "no disk has this name")
+    if len(found) > 1:
+        raise OSError(errno.ENOTUNIQ, f"several disks have this name: {', '.join(found)}. Give the path of one of them")
+    with locate_file(found[0]) as location:
+        device_number(path := location.path)
+    return path
+
+
+async def _devices_with(tag: str) -> list[str]:
+    """Return the devices with this UUID or label, except those that are only a part of another device."""
+    process = await asyncio.create_subprocess_exec(
+        *("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag),
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+    )
+    try:
+        async with asyncio.timeout(SEARCH_LIMIT_S):
+            output, _ = await process.communicate()
+    except TimeoutError:
+        words = "a disk of this node does not answer the search. A name below /dev/disk/by-id needs no search"
+        raise OSError(errno.EIO, words) from None
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            process.kill()
+    if process.returncode not in {0, _NOT_FOUND}:
+        raise OSError(errno.EIO, f"blkid has ended with status {process.returncode}")
+    return sorted(device for device in os.fsdecode(output).splitlines() if not _is_part(device))
+
+
+def _is_part(device: str) -> bool:
+    """Return True if another device is built on this one, as on a path of a multipath disk or on a disk of a mirror."""
+    number = device_number(device)
+    return any(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").glob("holders/*"))
