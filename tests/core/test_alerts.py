@@ -144,3 +144,10 @@ def test_alert_that_ended_before_anybody_was_told_needs_one_message() -> None:
     cluster.at(50.0)
     assert cluster.told(60.0) == [("Ops", "ended")]
     assert cluster.told(600.0) == []
+
+
+def test_alert_is_not_delayed_by_a_clock_that_was_set_back() -> None:
+    cluster = Cluster()
+    assert cluster.at(10_000.0, problem()) == cluster.at(5000.0, problem()) == []
+    assert cluster.at(5000.0 + HOLD_S["error"], problem())
+    assert cluster.told(5100.0, "no answer") == cluster.told(1000.0) == [("Ops", "began")]

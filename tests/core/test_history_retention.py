@@ -86,3 +86,8 @@ def test_failed_and_overdue_backups_are_reported_as_problems() -> None:
         True,
     )
     assert backup_status_problems(replace(SCHEDULE, backup_interval_min=0), failing, NOW_S) == []
+
+
+def test_entry_from_a_clock_that_was_years_ahead_does_not_let_the_history_grow_without_end() -> None:
+    entries = [entry(1, -3000 * DAY_S), *(entry(revision, DAY_S) for revision in range(2, 6))]
+    assert records_to_delete(entries, NOW_S, keep_days=90, keep_number=2) == tuple(entries[:3])

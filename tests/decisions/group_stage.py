@@ -195,6 +195,10 @@ class GroupStage(Stage):
         self.cluster.now = end
         return [*found, *self.settle()]
 
+    def clocks_set_back(self, amount: str, unit: str) -> Iterable[str]:
+        self.cluster.set_back_s += seconds(amount, unit)
+        return self.settle()
+
     # ---------------------------------------------------------------- when: what administrators do
 
     def wanted(self, name: str, state: str) -> Iterable[str]:
@@ -382,6 +386,7 @@ class GroupStage(Stage):
         Verb("the cluster forms again", forms),
         Verb("the cluster forms again {rest...}", forms),
         Verb("{amount} {unit} pass", passes),
+        Verb("the clocks go back by {amount} {unit}", clocks_set_back),
         Verb("{first} and {second} are wanted online at once", wanted_at_once),
         Verb("{name} is wanted {state}", wanted),
         Verb("resource {name} is wanted {state}", one_wanted),

@@ -44,10 +44,12 @@ class SmallCluster:
         self._lives: dict[int, int] = {}
         self._group_owners: dict[int, GroupOwner] = {}
         self._coordinator: Coordinator | None = None
+        self.set_back_s = 0.0
+        """By how many seconds the wall clocks were set back."""
 
     def wall_s(self) -> float:
         """Return the seconds since 1970."""
-        return START_WALL_S + self.now - 1000.0
+        return START_WALL_S + self.now - self.set_back_s - 1000.0
 
     # ---------------------------------------------------------------- the database
 
@@ -169,5 +171,5 @@ class SmallCluster:
         ]
         next_check_s = self._coordinator.next_check_s if self._coordinator is not None else None
         if next_check_s is not None:
-            deadlines.append(max(self.now + 0.001, next_check_s - START_WALL_S + 1000.0))
+            deadlines.append(max(self.now + 0.001, next_check_s - START_WALL_S + self.set_back_s + 1000.0))
         return min(deadlines, default=None)

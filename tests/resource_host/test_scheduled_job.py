@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from datetime import UTC, datetime
+from zoneinfo import ZoneInfo
 
 import pytest
 
-from quorate.model.base import decode, encode
-from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
+from quorate.model.base import decode, encode, replace
+from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources.job_schedule import MOST_ATTEMPTS, NextRun, next_run, schedule_problem
@@ -24,7 +26,8 @@ AT_TWO_S = MIDNIGHT_S + 2 * HOUR_S
 
 def following(known: JobRuns, now_s: float, *, repeats: bool = False, late_limit_s: float = HOUR_S) -> NextRun | None:
     """Return the next run of a job that runs at 02:00 UTC each day."""
-    return next_run("0 2 * * *", "UTC", known, now_s, repeats=repeats, late_limit_s=late_limit_s)
+    found = next_run("0 2 * * *", UTC, known, now_s, repeats=repeats, late_limit_s=late_limit_s)
+    return found and replace(found, local_time="")
 
 
 def run(due_s: float = AT_TWO_S, result: str = "") -> JobRun:
@@ -128,14 +131,16 @@ async def test_run_is_recorded_before_its_program_starts_and_its_failure_is_show
 
 
 async def test_run_that_a_lost_node_has_begun_is_not_begun_again_by_default() -> None:
-    lost = run(datetime.now(UTC).timestamp() + 3600)  # the schedule has nothing to do before the next hour
-    made = context(JobRuns(since_s=0.0, runs=(lost,)), after_failure="skip")
+    lost = run(datetime(datetime.now(UTC).year, 1, 1, tzinfo=UTC).timestamp())
+    year: dict[str, PropertyValue] = {"late_limit_s": 31_536_000, "schedule": "0 0 1 1 *", "time_zone": "UTC"}
+    known = JobRuns(since_s=0.0, schedule="0 0 1 1 *", time_zone="UTC", runs=(lost,))
+    made = context(known, after_failure="skip", **year)
     job = ScheduledJob(made)
     await job.online()
     await asyncio.sleep(0.05)
     assert made.processes.started == []
     await job.terminate()
-    made = context(JobRuns(since_s=0.0, runs=(lost,)), after_failure="repeat")
+    made = context(known, after_failure="repeat", **year)
     job = ScheduledJob(made)
     await job.online()
     await started(made)
@@ -172,3 +177,73 @@ async def test_present_run_can_end_before_the_resource_stops() -> None:
 async def test_wrong_schedule_keeps_the_job_offline_on_every_node() -> None:
     with pytest.raises(CannotComeOnlineAnywhere, match="is not a schedule"):
         await ScheduledJob(context(schedule="daily")).online()
+
+
+# ------------------------------------------------------------------ clocks that change
+
+
+def runs_of(schedule: str, readings: Iterable[tuple[str, float]]) -> list[str]:
+    """Return the scheduled times of all runs, if the owner reads these zones and times, in this order."""
+    known, found = JobRuns(since_s=0.0), list[str]()
+    for name, now_s in readings:
+        zone = ZoneInfo(name)
+        due = next_run(schedule, zone, known, now_s, repeats=False, late_limit_s=HOUR_S)
+        assert due is not None
+        if due.begin_s <= now_s:
+            local = datetime.fromtimestamp(due.due_s, zone)
+            made = replace(run(due.due_s, "ok"), local_time=due.local_time)
+            known = replace(known, runs=(*known.runs, made)[-MAX_RUNS:])
+            found.append(f"{local:%d %H:%M %Z}")
+    return found
+
+
+def hours(zone: str, begin: str, count: float) -> list[tuple[str, float]]:
+    """Return a reading of the clock for every five minutes, from a time in UTC on."""
+    begin_s = datetime.fromisoformat(f"{begin}Z").timestamp()
+    return [(zone, begin_s + 300 * step) for step in range(int(count * 12))]
+
+
+BERLIN = "Europe/Berlin"
+
+
+@pytest.mark.parametrize(
+    ("schedule", "begin", "count", "expected"),
+    [
+        ("30 2 * * *", "2027-10-30T23:00", 28, ["31 02:30 CEST", "01 02:30 CET"]),
+        ("0 30 2 * * *", "2027-10-30T23:00", 28, ["31 02:30 CEST", "01 02:30 CET"]),
+        ("*/30 2 * * *", "2027-10-30T23:00", 4, ["31 02:00 CEST", "31 02:30 CEST"]),
+        ("30 2 * * *", "2027-10-31T01:10", 3, ["31 02:30 CEST"]),  # the group comes online in the repeated hour
+        ("30 * * * *", "2027-10-31T00:30", 3, ["31 02:30 CEST", "31 02:30 CET", "31 03:30 CET"]),
+        ("30 2 * * *", "2027-03-27T23:00", 28, ["28 03:00 CEST", "29 02:30 CEST"]),
+    ],
+)
+def test_job_runs_once_when_summer_time_begins_or_ends(
+    schedule: str, begin: str, count: int, expected: list[str]
+) -> None:
+    assert runs_of(schedule, hours(BERLIN, begin, count)) == expected
+
+
+def test_job_runs_once_a_day_although_its_next_owner_has_another_time_zone() -> None:
+    readings = hours(BERLIN, "2027-07-01T00:00", 1) + hours("UTC", "2027-07-01T01:00", 26)
+    assert runs_of("30 2 * * *", readings) == ["01 02:30 CEST", "02 02:30 UTC"]
+
+
+@pytest.mark.parametrize("schedule", ["30 2 * * *", "*/5 * * * *"])
+def test_no_run_is_repeated_after_the_clock_was_set_back(schedule: str) -> None:
+    found = runs_of(schedule, hours("UTC", "2027-07-01T00:00", 30) + hours("UTC", "2027-07-01T00:00", 54))
+    assert found == runs_of(schedule, hours("UTC", "2027-07-01T00:00", 54))
+
+
+def test_job_goes_on_after_the_clock_was_years_ahead_for_a_moment() -> None:
+    right, wrong = hours("UTC", "2027-07-01T00:00", 54), hours("UTC", "2035-01-20T02:30", 1)
+    found = runs_of("30 2 * * *", right[:72] + wrong + right[72:])
+    assert found == ["01 02:30 UTC", "20 02:30 UTC", "02 02:30 UTC", "03 02:30 UTC"]
+
+
+async def test_job_says_if_it_cannot_run_because_its_record_is_later_than_the_clock() -> None:
+    made = context(JobRuns(since_s=datetime(2999, 1, 1, tzinfo=UTC).timestamp(), schedule="* * * * * *"))
+    job = ScheduledJob(made)
+    await job.online()
+    await asyncio.sleep(0)
+    await job.terminate()
+    assert "no run begins before 2999-01-01" in made.failures[0][1]

@@ -276,13 +276,14 @@ async def _forward_to_node(
         raise Refused([error("node_down", where="node", node=node.name)]) from None
     if status >= 300 or wait_s is None:
         return _json_response(body, status)
-    began_s = context.wall_time_s()
+    clock = asyncio.get_running_loop()
+    began_s = clock.time()
     if route.restarts_node:
         outcome = await wait_for(context, node_restarted(node.node, former), wait_s)
     else:
         outcome = await wait_for(context, node_stopped(node.node), wait_s)
         if outcome == "done":
-            outcome = await wait_until_silent(context, node.node, wait_s - (context.wall_time_s() - began_s))
+            outcome = await wait_until_silent(context, node.node, wait_s - (clock.time() - began_s))
     return _json_response(
         encode_all_fields(replace(decode(body, ChangeResponse, "answer"), outcome=outcome)),
         200 if outcome == "done" else 202,

@@ -138,13 +138,13 @@ class SignIns:
         failures.count += 1
         if failures.count > FREE_ATTEMPTS:
             delay_s = min(2.0 ** (failures.count - FREE_ATTEMPTS), LONGEST_DELAY_S)
-            failures.until_s = self._context.wall_time_s() + delay_s
+            failures.until_s = asyncio.get_running_loop().time() + delay_s
         while len(self._failures) > REMEMBERED_SOURCES:
             del self._failures[next(iter(self._failures))]
         raise Refused([error("sign_in_refused", where="password")])
 
     def _demand_patience(self, failures: _Failures) -> None:
-        left_s = failures.until_s - self._context.wall_time_s()
+        left_s = failures.until_s - asyncio.get_running_loop().time()
         if left_s > 0:
             raise Refused([error("sign_in_delayed", where="password", seconds=int(left_s) + 1)])
 

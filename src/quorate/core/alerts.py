@@ -52,14 +52,15 @@ class AlertWatch(MutableState):
             if known.record.lasts and not known.record.ended_s
         }
         present = {(one.code, one.where): one for one in problems}
-        self._since = {condition: self._since.get(condition, now_s) for condition in present}
+        # If the clock was set back, the times begin again.
+        self._since = {condition: min(self._since.get(condition, now_s), now_s) for condition in present}
         made = [
             _alert(problem, make_id(), self._since[condition])
             for condition, problem in present.items()
             if condition not in open_alerts and now_s - self._since[condition] >= HOLD_S[_severity(problem)]
         ]
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in present}
-        self._gone = {own: self._gone.get(own, now_s) for own in gone}
+        self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
         ended = [replace(gone[own], ended_s=since) for own, since in self._gone.items() if now_s - since >= GONE_S]
         self.waits = len(ended) < len(gone) or len(made) < len(present.keys() - open_alerts.keys())
         return [*made, *ended, *_new_incidents(view, now_s)]
@@ -137,7 +138,7 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
             if (
                 not is_told
                 and told.tries < MOST_TRIES
-                and now_s >= told.tried_s + pause_s
+                and abs(now_s - told.tried_s) >= pause_s  # a clock can have been set back
                 and wants(known.record, alert)
             ):
                 yield alert, known.record, phase

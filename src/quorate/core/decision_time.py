@@ -9,10 +9,30 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, MutableState
 
 CLOCK_DIFFERENCE_S: Final = 3.0
 """By how many seconds the clocks of two nodes may differ, when times that they have reported are compared."""
+FUTURE_TIMES_KEPT: Final = 10_000
+
+
+class FutureTimes(MutableState):
+    """Remembers when this node first met each recorded time that its own clock had not reached (decision 0216).
+
+    Such a time comes from a node whose clock is ahead, or the own clock was set back. A wait of some seconds that
+    counted from such a time could keep a group offline for hours.
+    """
+
+    _met_s: dict[float, float] = {}
+
+    def as_past(self, at_s: float, wall_s: float) -> float:
+        """Return the wall time from which a wait after the recorded time `at_s` counts. It is never after `wall_s`."""
+        if at_s <= wall_s and at_s not in self._met_s:
+            return at_s
+        met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
+        if len(self._met_s) > FUTURE_TIMES_KEPT:
+            del self._met_s[next(iter(self._met_s))]
+        return met_s
 
 
 class DecisionTime(LocalValue):
@@ -25,3 +45,9 @@ class DecisionTime(LocalValue):
     """For each node: the wall time since when the deciding node has seen it up in its present incarnation."""
     joining_since_s: Mapping[int, float] = {}
     """For each node: the wall time since when the deciding node has seen it ask to be admitted."""
+    future_times: FutureTimes | None = None
+    """None in explanations and forecasts, which take all recorded times as they are."""
+
+    def as_past(self, at_s: float) -> float:
+        """Return the wall time from which a wait after the recorded time `at_s` counts."""
+        return self.future_times.as_past(at_s, self.wall_s) if self.future_times is not None else at_s

@@ -213,7 +213,7 @@ def scheduled_node(view: ClusterView, hour: int, wall_s: float) -> int:
     if not cluster.drill_interval_days or hour != cluster.drill_hour:
         return 0
     # A drill can begin at any minute of its hour. So the interval is shortened by an hour.
-    if any(wall_s - one.requested_s < cluster.drill_interval_days * DAY_S - 3600 for one in done):
+    if any(abs(wall_s - one.requested_s) < cluster.drill_interval_days * DAY_S - 3600 for one in done):
         return 0
     last_s = {node: max((one.requested_s for one in done if one.node == node), default=0.0) for node in view.nodes}
     return min(last_s, key=lambda node: (last_s[node], node), default=0)

@@ -36,7 +36,7 @@ def records_to_delete(entries: Iterable[Entry], now_s: float, *, keep_days: int,
     for rank, entry in enumerate(ordered):
         born = change_id_time_s(entry.id)
         age_s = now_s - born if born is not None else None
-        if age_s is not None and age_s < MIN_AGE_S:
+        if age_s is not None and abs(age_s) < MIN_AGE_S:  # a record of a wrong clock must not keep all later ones
             break
         if rank >= surplus and (age_s is None or age_s < keep_days * DAY_S):
             break

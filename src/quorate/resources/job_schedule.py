@@ -1,21 +1,28 @@
-"""Decide when a Scheduled Job runs next. Time zones and the form of schedules are those of Debian's cron."""
+"""Decide when a Scheduled Job runs next. Time zones and the form of schedules are those of Debian's cron.
+
+The record of the runs says what is done, and not the clock. So a scheduled time runs once, however often a clock shows
+it: at the end of summer time, after the clock was set back, or on a node in another time zone (decision 0216).
+"""
 
 from __future__ import annotations
 
+import math
 import zoneinfo
 from collections.abc import Iterator
 from datetime import UTC, datetime, tzinfo
+from pathlib import Path
 from typing import Final
 
 from cronsim import CronSim, CronSimError
 
 from quorate.model.base import LocalValue
-from quorate.model.resources.job_runs import JobRuns, RunCause
+from quorate.model.resources.job_runs import MAX_RUNS, JobRuns, RunCause
 
 LATE_AFTER_S: Final = 5.0
 """A run that begins later than this after its scheduled time is shown as late."""
 MOST_ATTEMPTS: Final = 3
 """How often one scheduled run begins at most. A job that ends its node each time must not do this for ever."""
+NODE_ZONE: Final = Path("/etc/localtime")
 
 
 class NextRun(LocalValue):
@@ -24,12 +31,14 @@ class NextRun(LocalValue):
     due_s: float
     begin_s: float
     cause: RunCause
+    local_time: str = ""
+    """As in `JobRun`."""
 
 
 def schedule_problem(schedule: str, time_zone: str) -> str:
     """Return why a schedule or time zone cannot be used, or "" if both are right."""
     try:
-        next(_times(schedule, _zone(time_zone), 0.0))
+        next(_times(schedule, read_zone(time_zone), 0.0))
     except CronSimError as problem:
         return f"{schedule!r} is not a schedule: {problem}"
     except StopIteration:
@@ -39,8 +48,24 @@ def schedule_problem(schedule: str, time_zone: str) -> str:
     return ""
 
 
+def read_zone(name: str) -> tzinfo:
+    """Return the time zone with this name, or that of this node for "". Raises ZoneInfoNotFoundError and ValueError."""
+    if name:
+        return zoneinfo.ZoneInfo(name)
+    try:
+        with NODE_ZONE.open("rb") as file:
+            return zoneinfo.ZoneInfo.from_file(file)
+    except FileNotFoundError:
+        return UTC
+
+
+def closed_until_s(known: JobRuns) -> float:
+    """Return the wall time up to which no run begins, because the record cannot tell any more if it has begun."""
+    return max(known.since_s, min(run.due_s for run in known.runs) if len(known.runs) >= MAX_RUNS else 0.0)
+
+
 def next_run(
-    schedule: str, time_zone: str, known: JobRuns, now_s: float, *, repeats: bool, late_limit_s: float
+    schedule: str, zone: tzinfo, known: JobRuns, now_s: float, *, repeats: bool, late_limit_s: float
 ) -> NextRun | None:
     """Return the next run of a job that does not run now, or None if the schedule never comes again.
 
@@ -51,21 +76,26 @@ def next_run(
     if last is not None and repeats and not last.result:
         attempts = sum(1 for run in known.runs if run.due_s == last.due_s)
         if attempts < MOST_ATTEMPTS:
-            return NextRun(last.due_s, now_s, "repeated")
-    zone, done_s = _zone(time_zone), max(last.due_s if last is not None else 0.0, known.since_s)
-    missed_s = next(_times(schedule, zone, now_s, reverse=True), 0.0)
-    if missed_s > done_s and now_s - missed_s <= max(late_limit_s, LATE_AFTER_S):
-        return NextRun(missed_s, now_s, "scheduled" if now_s - missed_s <= LATE_AFTER_S else "late")
-    following_s = next(_times(schedule, zone, max(now_s, done_s)), None)
-    return NextRun(following_s, following_s, "scheduled") if following_s is not None else None
+            return NextRun(last.due_s, now_s, "repeated", last.local_time)
+    closed_s, has_fixed_hours = closed_until_s(known), not schedule.split()[-4].startswith("*")
+
+    def run_at(due_s: float) -> NextRun | None:
+        """Return the run for a scheduled time, or None if it may not begin."""
+        local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
+        has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in known.runs)
+        if has_begun or due_s <= closed_s or now_s - due_s > max(late_limit_s, LATE_AFTER_S):
+            return None
+        return NextRun(due_s, max(due_s, now_s), "scheduled" if now_s - due_s <= LATE_AFTER_S else "late", local)
+
+    missed_s, following = next(_times(schedule, zone, math.floor(now_s) + 0.5, reverse=True), 0.0), None
+    for due_s in _times(schedule, zone, max(now_s, closed_s)):
+        if due_s <= now_s:  # in an hour that is repeated, a later time of day can be over already
+            missed_s = max(missed_s, due_s)
+        elif (following := run_at(due_s)) is not None:
+            break
+    return run_at(missed_s) or following
 
 
-def _times(schedule: str, zone: tzinfo | None, from_s: float, *, reverse: bool = False) -> Iterator[float]:
-    """Yield the scheduled times after `from_s`, or before it in reverse order."""
-    start = datetime.fromtimestamp(from_s, UTC).astimezone(zone)
-    return (found.timestamp() for found in CronSim(schedule, start, reverse=reverse))
-
-
-def _zone(name: str) -> tzinfo | None:
-    """Return the time zone with this name. None means that of this machine. Raises ZoneInfoNotFoundError."""
-    return zoneinfo.ZoneInfo(name) if name else None
+def _times(schedule: str, zone: tzinfo, from_s: float, *, reverse: bool = False) -> Iterator[float]:
+    """Yield the scheduled times after the time of day `from_s`, or before it in reverse order."""
+    return (found.timestamp() for found in CronSim(schedule, datetime.fromtimestamp(from_s, zone), reverse=reverse))

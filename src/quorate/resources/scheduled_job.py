@@ -22,7 +22,7 @@ from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.job_schedule import NextRun, next_run, schedule_problem
+from quorate.resources.job_schedule import NextRun, closed_until_s, next_run, read_zone, schedule_problem
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
@@ -32,6 +32,8 @@ from quorate.sdk.stored_values import NotStored
 
 LONGEST_SLEEP_S: Final = 30.0
 """The clock of the machine can be corrected, so the job looks at it at least this often."""
+BEHIND_S: Final = 300.0
+"""If the clock is so many seconds behind the whole record of the runs, the job says why it does not run."""
 RETRY_S: Final = 2.0
 """The pause before the database is asked again."""
 
@@ -194,12 +196,18 @@ class ScheduledJob(ResourceType):
 
     async def _follow_schedule(self, settings: Settings) -> None:
         """Begin each run at its time, until the resource stops."""
-        known = await self._read(settings)
+        known, was_behind = await self._read(settings), False
         while not self._stopping:
-            now_s = _now_s()
+            now_s, closed_s = _now_s(), closed_until_s(known)
+            is_behind = now_s < closed_s - BEHIND_S
+            if is_behind and not was_behind:
+                self.context.report_failure("embedded", _behind_words(closed_s))
+            elif was_behind and not is_behind:
+                self.context.clear_failure()
+            was_behind = is_behind
             found = next_run(
                 settings.schedule,
-                settings.time_zone,
+                read_zone(settings.time_zone),
                 known,
                 now_s,
                 repeats=settings.after_failure == "repeat",
@@ -213,7 +221,9 @@ class ScheduledJob(ResourceType):
 
     async def _run(self, settings: Settings, known: JobRuns, due: NextRun) -> JobRuns:
         """Record a run, carry it out, and record its result. Return all runs."""
-        run = JobRun(due_s=due.due_s, cause=due.cause, node=self.context.node, began_s=_now_s())
+        run = JobRun(
+            due_s=due.due_s, local_time=due.local_time, cause=due.cause, node=self.context.node, began_s=_now_s()
+        )
         begun = replace(known, runs=(*known.runs, run)[-MAX_RUNS:])
         await self._write(begun)  # from now on, no other node begins this run
         program = Program(
@@ -270,6 +280,13 @@ class ScheduledJob(ResourceType):
     async def _wait_for_database(self, problem: NotStored) -> None:
         self.context.log(f"the job waits for the cluster database: {problem}", level="warning")
         await asyncio.sleep(RETRY_S)
+
+
+def _behind_words(closed_s: float) -> str:
+    return (
+        f"no run begins before {datetime.fromtimestamp(closed_s, UTC):%Y-%m-%d %H:%M} UTC, because a clock has shown "
+        "this time already. Check the clock of this node. If it is right, delete the resource and create it again"
+    )
 
 
 def _now_s() -> float:

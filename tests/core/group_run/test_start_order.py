@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 from in_memory.small_views import Cluster
 
+from quorate.core.decision_time import FutureTimes
 from quorate.core.group_run.start_order import StartOrder, StartWait
 from quorate.model import keys
 from quorate.model.base import replace
@@ -132,3 +135,26 @@ def test_core_group_never_waits_and_no_group_waits_for_it() -> None:
     to_start("other", cluster, priority=2000)
     assert code(waits(cluster, "other")) == "start_limit"
     assert waits(cluster, CORE_GROUP) is None
+
+
+@pytest.mark.parametrize(
+    ("spec", "length_s"),
+    [
+        ({"group_start_delay_ms": 5000}, 5),
+        ({"priority": 1000}, 30),
+        ({"depends_on": (("slow",),)}, 600),
+        ({"depends_on": (("s",),)}, 20),
+    ],
+)
+def test_wait_keeps_its_length_if_the_clock_of_the_owner_is_an_hour_behind(spec: dict[str, Any], length_s: int) -> None:
+    cluster, met = Cluster(2), FutureTimes()
+    to_start("slow", cluster, 4600.0)
+    to_start("ready", cluster, 4600.0)
+    cluster.fact("ready", changed_at_s=4599.0)
+    cluster.put(
+        keys.SPEC_SET + "s", GroupSetSpec(id="s", name="s", groups=("ready",), startup_setting=2, startup_delay_s=20)
+    )
+    to_start("g", cluster, 4600.0, **spec)
+    group, times_s = cluster.view.groups["g"].record, (1000.0, 999.0 + length_s, 1000.0 + length_s)
+    found = [StartOrder(cluster.view, wall_s, met).wait_of(group) is not None for wall_s in times_s]
+    assert found == [True, True, False]

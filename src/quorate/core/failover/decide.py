@@ -220,7 +220,7 @@ def _fail_over(
     period_s = group.failover_period_h * 3600
     intent = view.intent(group.id)
     spent = now.failovers if now.clear_failures == intent.clear_failures else ()
-    recent = tuple(at for at in spent if period_s == 0 or decision_time.wall_s - at < period_s)
+    recent = tuple(at for at in spent if period_s == 0 or decision_time.wall_s - decision_time.as_past(at) < period_s)
     limit = group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
     if len(recent) >= limit:
         return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),))

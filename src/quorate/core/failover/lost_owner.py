@@ -88,7 +88,7 @@ def _awaited(
     delay_s: float = cluster.record.cluster_group_wait_delay_s
     if formed.record.machine_kept_running:
         delay_s = min(delay_s, ADMITTED_WITHIN_S)  # every living node asks at once, because it need not boot
-    until_s = next_check_s = formed.record.at_s + delay_s
+    until_s = next_check_s = decision_time.as_past(formed.record.at_s) + delay_s
     asked_s = decision_time.joining_since_s.get(node)
     if asked_s is not None:
         until_s = min(until_s, asked_s + ADMITTED_WITHIN_S)

@@ -99,7 +99,8 @@ def choose_primary(
         until_s := late_answers_until_s(view, now, found, decision_time)
     ):
         return DecisionResult(waits=(accepted, *missing), next_check_s=until_s)
-    if decision_time.wall_s < (until_s := now.at_s + MEMBERS_ANSWER_WITHIN_S) and awaits_members(view, found):
+    until_s = decision_time.as_past(now.at_s) + MEMBERS_ANSWER_WITHIN_S
+    if decision_time.wall_s < until_s and awaits_members(view, found):
         return DecisionResult(next_check_s=until_s)
     return _with_newest_replica(placement_state, group, now, found, accepted, decision_time)
 

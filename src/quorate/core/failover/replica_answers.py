@@ -74,7 +74,7 @@ def late_answers_until_s(
         and known.record.complete
         and known.record.data == found.record.data
     )
-    since_s = (max(now.at_s, decision_time.up_since_s.get(node, 0.0)) for node in silent)
+    since_s = (max(decision_time.as_past(now.at_s), decision_time.up_since_s.get(node, 0.0)) for node in silent)
     return max((at_s + ANSWER_WITHIN_S for at_s in since_s), default=0.0)
 
 

@@ -150,7 +150,7 @@ class ResourceRun(MutableState):
 
         All restarts in the report count as if they had been made now.
         """
-        retry_at = now + max(known.retry_at_s - wall_s, 0.0) if known.retry_at_s else None
+        retry_at = now + max(known.retry_at_s - max(wall_s, known.failed_at_s), 0.0) if known.retry_at_s else None
         self.counts = Counts(
             restarts=(now,) * known.restarts,
             no_restart_reason="exhausted" if known.exhausted and known.state in FAILED_STATES else "",

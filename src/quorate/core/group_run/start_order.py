@@ -17,6 +17,7 @@ from collections import Counter
 from functools import cached_property
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import (
@@ -47,9 +48,10 @@ class StartOrder:
     Values that are the same for all groups are calculated only once.
     """
 
-    def __init__(self, view: ClusterView, wall_s: float) -> None:
+    def __init__(self, view: ClusterView, wall_s: float, future_times: FutureTimes | None = None) -> None:
         self.view = view
         self.wall_s = wall_s
+        self._as_past = DecisionTime(wall_s, future_times=future_times).as_past
         self._cluster = view.cluster_spec
 
     def wait_of(self, group: GroupSpec, starting_here: int | None = None) -> StartWait | None:
@@ -67,13 +69,14 @@ class StartOrder:
         if intent.ignore_start_order or group.is_core:
             return None
         by_hand = intent.clear_failures != now.clear_failures
-        began_s = max(now.at_s, intent.online_requested_at_s)
-        if not by_hand and group.group_start_delay_ms and self.wall_s < now.at_s + group.group_start_delay_ms / 1000:
+        assigned_s = self._as_past(now.at_s)
+        began_s = max(assigned_s, self._as_past(intent.online_requested_at_s))
+        if not by_hand and group.group_start_delay_ms and self.wall_s < assigned_s + group.group_start_delay_ms / 1000:
             delay = str(group.group_start_delay_ms)
-            return StartWait(Reason(code="start_delay", detail=delay), now.at_s + group.group_start_delay_ms / 1000)
+            return StartWait(Reason(code="start_delay", detail=delay), assigned_s + group.group_start_delay_ms / 1000)
         waits = self._providers(group, began_s)
         if waits is None and not by_hand:
-            waits = self._higher(group, now.at_s)
+            waits = self._higher(group, assigned_s)
         limit = self._cluster.start_limit
         if waits is None and limit:
             busy = starting_here if starting_here is not None else self._starting_on[now.owner]
@@ -167,7 +170,7 @@ class StartOrder:
         online_s = self._online_since_s(group) if online else 0.0
         if online_s is None:
             return never_s
-        return max(known.record.at_s, intent.online_requested_at_s, online_s)
+        return max(map(self._as_past, (known.record.at_s, intent.online_requested_at_s, online_s)))
 
     # ---------------------------------------------------------------- priorities and limits
 
@@ -198,14 +201,15 @@ class StartOrder:
             return False  # no group waits for the cluster's own address
         if now.phase != "run" or not intent.persistent_state or now.cause == "created":
             return False
-        if self.wall_s >= now.at_s + self._cluster.priority_stagger_s or self.online(group.id):
+        assigned_s = self._as_past(now.at_s)
+        if self.wall_s >= assigned_s + self._cluster.priority_stagger_s or self.online(group.id):
             return False
         if not self.view.owner_is_up(now):
             return False
         fact = self.view.fact(now)
         if fact is not None and any(f.state in FAILED_STATES for f in fact.resources.values()):
             return False
-        return bool(self.view.resources_of.get(group.id)) and self._providers(group, now.at_s) is None
+        return bool(self.view.resources_of.get(group.id)) and self._providers(group, assigned_s) is None
 
     @cached_property
     def _starting_on(self) -> Counter[int]:

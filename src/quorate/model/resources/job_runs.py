@@ -21,6 +21,8 @@ class JobRun(Value, frozen=True, kw_only=True):
 
     due_s: float
     """The scheduled time of the run."""
+    local_time: str = ""
+    """The date and time of day that the schedule has named. Empty if the schedule has no fixed hours."""
     cause: RunCause = "scheduled"
     node: str
     began_s: float

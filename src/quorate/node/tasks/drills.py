@@ -48,7 +48,7 @@ class DrillTask:
 
     def __init__(self, context: NodeContext, recorder: InterruptionRecorder) -> None:
         self._context, self._view, self._recorder = context, context.view, recorder
-        self._schedule_at_s = 0.0
+        self._scheduled_at_s = 0.0
 
     async def run(self) -> None:
         """Check every half second if a drill must begin or end."""
@@ -68,8 +68,8 @@ class DrillTask:
             return
         wall_s = self._context.wall_time_s()
         if drill is None:
-            if wall_s >= self._schedule_at_s:
-                self._schedule_at_s = wall_s + SCHEDULE_INTERVAL_S
+            if abs(wall_s - self._scheduled_at_s) >= SCHEDULE_INTERVAL_S:
+                self._scheduled_at_s = wall_s
                 await self._schedule(wall_s)
         elif drill.state == "starting":
             await self._begin(drill, wall_s)

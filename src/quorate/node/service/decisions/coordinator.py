@@ -11,7 +11,7 @@ from collections.abc import Callable
 from quorate.control.queries.local_time import decision_time_at
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.cold_start import forming_record
 from quorate.core.failover.decision import Decision, DecisionResult
@@ -19,7 +19,7 @@ from quorate.core.failover.maintenance import next_node_maintenance_end_s
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
-from quorate.model.base import encode
+from quorate.model.base import encode, replace
 from quorate.model.records import Guard, Put, Unchanged, Write, guard
 from quorate.model.resources.workload import Assignment, wants_online
 from quorate.node.service.decisions.outputs import Decided
@@ -49,6 +49,7 @@ class Coordinator:
         self._node = node
         self._view = view
         self._wall_s = wall_s
+        self._last_wall_s = 0.0
         self._uptimes = NodeUptimes()
         self._answered_revision = 0
         """The replica must have reached this revision before assignments are decided again."""
@@ -73,7 +74,8 @@ class Coordinator:
         """Return the transaction that is due, the decisions in it, and the groups that must be checked again."""
         view, wall_s = self._view, self._wall_s()
         coordinator = view.authority.coordinator
-        if self.next_check_s is not None and wall_s >= self.next_check_s:
+        was_set_back, self._last_wall_s = wall_s < self._last_wall_s, wall_s
+        if self.next_check_s is not None and (wall_s >= self.next_check_s or was_set_back):
             touched = touched | {group for group, at_s in self._waiting.items() if at_s is not None}
         if self._next_maintenance_end_s is not None and wall_s >= self._next_maintenance_end_s:
             touched = touched | view.groups.keys()
@@ -169,6 +171,7 @@ class NodeUptimes:
     def __init__(self) -> None:
         self._up_since: dict[int, tuple[str, float]] = {}
         self._joining: dict[int, float] = {}
+        self._future_times = FutureTimes()
 
     def forget(self) -> None:
         """Forget when each node was first seen, so that counting begins again."""
@@ -179,11 +182,14 @@ class NodeUptimes:
         """Return all times on which a decision depends that is made now."""
         up = view.authority.up()
         up_since = {
-            node: known
+            node: (known[0], min(known[1], wall_s))
             if (known := self._up_since.get(node)) is not None and known[0] == member.record.incarnation
             else (member.record.incarnation, wall_s)
             for node, member in up.items()
         }
         self._up_since = up_since
-        self._joining = {node: self._joining.get(node, wall_s) for node in view.authority.joins if node not in up}
-        return decision_time_at(view, wall_s, {node: since_s for node, (_, since_s) in up_since.items()}, self._joining)
+        self._joining = {
+            node: min(self._joining.get(node, wall_s), wall_s) for node in view.authority.joins if node not in up
+        }
+        made = decision_time_at(view, wall_s, {node: since_s for node, (_, since_s) in up_since.items()}, self._joining)
+        return replace(made, future_times=self._future_times)

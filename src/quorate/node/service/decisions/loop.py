@@ -15,6 +15,7 @@ from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order, Report
 from quorate.core.authority.step_context import Answered, CommitRequest, Note, Outcome, ReadRequest, Request
 from quorate.core.cluster_view import ClusterView
+from quorate.core.decision_time import FutureTimes
 from quorate.core.failover.replica_answers import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogClocks
 from quorate.core.group_run import BringOnline, GroupRun
@@ -69,7 +70,7 @@ class ServiceDecisions:
         self._shared_host_ready = self._keys_known = True
         self.hosts_ready = False
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
-        self._wall_s = wall_s
+        self._wall_s, self._future_times = wall_s, FutureTimes()
         self._coordinator = Coordinator(node, self.view, wall_s)
         self._resets = WatchdogClocks()
         self._group_owner = GroupOwner(node, self.view, wall_s)
@@ -385,7 +386,7 @@ class ServiceDecisions:
         incarnation = self.membership.incarnation
         up = self.membership.is_up(self.view.authority)
         lease_valid = now < report.lease_until and report.ended != incarnation
-        order = StartOrder(self.view, self._wall_s())
+        order = StartOrder(self.view, self._wall_s(), self._future_times)
         due = touched | self._group_owner.delayed_groups if touched else touched
         for group in self._in_order(due):
             self._outputs += self._group_owner.run(group, now, incarnation, order, lease_valid=lease_valid, up=up)
