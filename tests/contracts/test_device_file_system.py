@@ -1,106 +1,255 @@
-"""The file system of a quorum storage, on a loop device: mounted only while a node controls the device.
+"""The file system of a quorum disk is mounted only by the present claim, however the former claim has ended.
 
-A SCSI target in user space provides the reservations; the kernel provides the file system.
+A SCSI target in user space provides the reservations. The kernel provides the file system. Each node has its own loop
+device, and so its own cache of the disk.
 """
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import subprocess
-from collections.abc import Iterator
+import sys
+import threading
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from servers.iscsi_target import running_target
+from servers.iscsi_target import OpenDisk, Target, running_target, write
 
-from quorate.adapters.quorum_storage.block_device import BlockDevice, DeviceFileSystem
-from quorate.adapters.quorum_storage.scsi.reservations import Reservations
-from quorate.files.mounts import mount_of
-from quorate.ports.quorum_storage import ClaimRefused, Progress, StorageLost
+from quorate.adapters.file_systems import is_released
+from quorate.adapters.quorum_storage.block_device import BlockDevice
+from quorate.adapters.quorum_storage.disk_file_system import DiskFileSystem
+from quorate.adapters.scsi.commands import Status
+from quorate.adapters.scsi.reservations import Reservations
+from quorate.node.quorum.storage_check import quorum_storage_problems
+from quorate.ports.quorum_storage import ClaimRefused, Control, Progress, StorageLost
+from quorate.sdk.overriding import override
 
 pytestmark = pytest.mark.root
 
-IMAGE_BYTES = 16 << 20
+LIMIT_S = 20.0
+NOTHING = Progress()
+
+
+def run(*words: str | Path) -> str:
+    return subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
 
 
 @pytest.fixture
-def device(tmp_path: Path) -> Iterator[Path]:
-    """A loop device with a new file system."""
+def devices(tmp_path: Path) -> Iterator[tuple[str, str]]:
+    """One disk with a new file system, as two nodes see it."""
     image = tmp_path / "image"
-    with image.open("wb") as file:
-        file.truncate(IMAGE_BYTES)
-    subprocess.run(["mkfs.ext4", "-q", "-F", str(image)], check=True, capture_output=True)
-    done = subprocess.run(["losetup", "--find", "--show", str(image)], check=True, capture_output=True, text=True)
-    found = Path(done.stdout.strip())
-    try:
-        yield found
-    finally:
-        subprocess.run(["losetup", "--detach", str(found)], check=True)
+    run("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0", image, "32M")
+    one, two = (run("losetup", "--find", "--show", image) for _ in range(2))
+    yield one, two
+    run("losetup", "--detach", one, two)
 
 
 @pytest.fixture
-def point(tmp_path: Path) -> Iterator[Path]:
-    """The mount point. Nothing stays mounted there after a test."""
-    found = tmp_path / "mounted"
-    yield found
-    if found.is_mount():
-        subprocess.run(["umount", str(found)], check=True)
+def target(tmp_path: Path) -> Iterator[Target]:
+    with running_target(tmp_path) as made:
+        yield made
 
 
-def test_file_system_is_mounted_once_and_keeps_its_data_when_unmounted(device: Path, point: Path) -> None:
-    medium = DeviceFileSystem(device, point)
-    assert medium.attach() == str(point)
-    medium.attach()
-    assert mount_of(point).type == "ext4"
-    assert medium.read_progress() == b""
-    medium.write_progress(b"so far")
-    (point / "member" / "a1").mkdir()
-    medium.detach()
-    medium.detach()
-    assert not point.is_mount()
-    medium.attach()
-    assert medium.read_progress() == b"so far"
-    assert (point / "member" / "a1").is_dir()
-    medium.detach()
+class Node:
+    """A node with a cable to the disk. Without the cable, its commands wait, as with iSCSI."""
+
+    def __init__(self, target: Target, device: str, limit_s: float = LIMIT_S, medium: DiskFileSystem | None = None):
+        self.device, self.session, self.cable = device, target.path(Path(device).name), threading.Event()
+        self.cable.set()
+        self.disk = BlockDevice(self._open, medium or DiskFileSystem(Path(device)), limit_s=limit_s)
+
+    def _open(self) -> OpenDisk:
+        self.cable.wait(LIMIT_S)
+        return OpenDisk(self.session)
+
+    async def claim(self, newest: Progress = NOTHING) -> Control:
+        return await self.disk.claim("c-1", 1, unchanged_claim=(await self.disk.evidence()).claim, newest=newest)
+
+    async def wait_for_answer(self) -> None:
+        async with asyncio.timeout(LIMIT_S):
+            while True:
+                with contextlib.suppress(StorageLost):
+                    await self.disk.evidence()
+                    return
+                await asyncio.sleep(0.01)
 
 
-def test_device_without_a_file_system_is_refused_with_an_error(tmp_path: Path, point: Path) -> None:
-    with (tmp_path / "empty").open("wb") as file:
-        file.truncate(IMAGE_BYTES)
-    with pytest.raises(OSError, match="mount"):
-        DeviceFileSystem(tmp_path / "empty", point).attach()
-    assert not point.is_mount()
+def files(control: Control) -> dict[str, str]:
+    return {file.name: file.read_text() for file in Path(control.data_dir).iterdir()}
 
 
-def mounted(point: Path) -> bool:
-    return point.is_mount()
+def save(control: Control, name: str, text: str) -> None:
+    Path(control.data_dir, name).write_text(text)
+    subprocess.run(("sync", "--file-system", control.data_dir), pass_fds=control.descriptors, check=True)
 
 
-def unmount(point: Path) -> None:
-    subprocess.run(["umount", str(point)], check=True)
+@contextlib.contextmanager
+def mounted(device: str, point: Path) -> Iterator[None]:
+    run("mount", "--mkdir", device, point)
+    try:
+        yield
+    finally:
+        run("umount", point)
 
 
-async def test_file_system_is_mounted_only_while_a_node_controls_the_device(
-    device: Path, point: Path, tmp_path: Path
+async def test_disk_is_mounted_only_while_a_node_controls_it(target: Target, devices: tuple[str, str]) -> None:
+    one, two = (Node(target, device) for device in devices)
+    control = await one.claim()
+    assert not is_released(one.device)
+    assert not await control.has_member("a1")
+    Path(control.data_dir, "a1").mkdir()  # noqa: ASYNC240
+    await control.renew(Progress(2, 9))
+    await control.give_up()
+    assert is_released(one.device)
+    with pytest.raises(ClaimRefused, match="older"):
+        await two.claim(Progress(3, 1))
+    assert is_released(two.device), "a refused claim leaves nothing mounted"
+    taken = await two.claim(Progress(2, 9))
+    assert await taken.has_member("a1")
+    await taken.give_up()
+
+
+async def test_node_whose_path_hung_gets_the_newest_data_with_its_next_claim(
+    target: Target, devices: tuple[str, str]
 ) -> None:
-    with running_target(tmp_path) as target:
+    """Such a node once kept its mount, used it again, and overwrote what the other node had written."""
+    one, two = Node(target, devices[0], limit_s=1.5), Node(target, devices[1])
+    lost = await one.claim()
+    await lost.renew(Progress(1, 10))
+    save(lost, "log", "term 1")
+    one.cable.clear()
+    with pytest.raises(StorageLost):
+        await lost.renew(Progress(1, 10))
+    await lost.give_up()
+    taken = await two.claim()
+    await taken.renew(Progress(2, 500))
+    one.cable.set()
+    await one.wait_for_answer()
+    assert is_released(one.device)
+    save(taken, "log", "term 2")
+    save(taken, "new", "from node 2")
+    await taken.give_up()
+    again = await one.claim(Progress(1, 10))
+    await lost.give_up()
+    assert (again.claim.progress, files(again)) == (Progress(2, 500), {"log": "term 2", "new": "from node 2"})
+    await again.give_up()
 
-        def way(node: int) -> BlockDevice:
-            return BlockDevice(Reservations(target.path(f"node{node}")), DeviceFileSystem(device, point), limit_s=20.0)
 
-        one, two = way(1), way(2)
-        control = await one.claim("c-1", 1, unchanged_claim=None, newest=Progress())
-        assert mounted(point)
-        (Path(control.data_dir) / "a1").mkdir()
-        assert await control.has_member("a1")
-        await control.renew(Progress(2, 9))
+async def test_node_that_lost_the_disk_cannot_write_after_its_successor_gave_it_up(
+    target: Target, devices: tuple[str, str]
+) -> None:
+    """Even the shutdown and the unmount of ext4 write some blocks, which are outdated by then."""
+    one, two = (Node(target, device) for device in devices)
+    lost = await one.claim()
+    await (await two.claim()).give_up()
+    assert write(one.session) == Status.RESERVATION_CONFLICT
+    await lost.give_up()
+    assert write(one.session) == Status.RESERVATION_CONFLICT
+    await (await one.claim()).give_up(for_good=True)
+    assert (write(two.session), Reservations(two.session).reservation().key) == (Status.GOOD, 0)
+
+
+async def test_mount_ends_with_the_last_killed_process_and_no_claim_succeeds_before(
+    target: Target, devices: tuple[str, str]
+) -> None:
+    script = (
+        "import sys; from quorate.adapters.quorum_storage.disk_file_system import DiskFileSystem\n"
+        "print(DiskFileSystem(sys.argv[1]).attach(), flush=True); sys.stdin.read()"
+    )
+    one, pipe = Node(target, devices[0]), asyncio.subprocess.PIPE
+    former = await asyncio.create_subprocess_exec(sys.executable, "-c", script, one.device, stdin=pipe, stdout=pipe)
+    try:
+        assert former.stdout is not None
+        assert await former.stdout.readline()
+        with pytest.raises(StorageLost, match="still in use"):
+            await one.disk.claim("c-1", 1, unchanged_claim=None, newest=NOTHING)
+        assert Reservations(one.session).keys() == ()
+    finally:
+        former.kill()
+        await former.communicate()
+    assert is_released(one.device)
+    await (await one.claim()).give_up()
+
+
+class SlowFileSystem(DiskFileSystem):
+    """A file system with a long journal: it is mounted only when `replayed` returns."""
+
+    def __init__(self, device: str, replayed: Callable[[float], object]) -> None:
+        super().__init__(Path(device))
+        self._replayed = replayed
+
+    @override
+    def attach(self) -> str:
+        self._replayed(LIMIT_S)
+        return super().attach()
+
+
+async def test_slow_mount_succeeds_and_the_claim_is_renewed_meanwhile(target: Target, devices: tuple[str, str]) -> None:
+    replayed = threading.Event()
+    one, two = Node(target, devices[0], 1.0, SlowFileSystem(devices[0], replayed.wait)), Node(target, devices[1])
+    claiming = asyncio.create_task(one.claim())
+    seen = set()
+    while len(seen) < 8 and not claiming.done():  # more renewals than fit into the usual time limit
+        seen.add((await two.disk.evidence()).claim)
+        await asyncio.sleep(0.05)
+    replayed.set()
+    control = await claiming
+    await control.renew(Progress(1, 1))
+    await control.give_up()
+
+
+async def test_blocks_that_a_waiting_node_has_read_are_not_used_by_its_mount(
+    target: Target, devices: tuple[str, str]
+) -> None:
+    one, two = (Node(target, device) for device in devices)
+    with Path(two.device).open("rb") as open_elsewhere:  # noqa: ASYNC230
+        run("blockdev", "--setbsz", "4096", two.device)
+        open_elsewhere.read()
+        control = await one.claim()
+        save(control, "log", "new")
         await control.give_up()
-        assert not mounted(point)
-        with pytest.raises(ClaimRefused, match="older"):
-            await two.claim("c-1", 2, unchanged_claim=None, newest=Progress(3, 1))
-        assert not mounted(point), "a refused claim leaves nothing mounted"
-        taken = await two.claim("c-1", 2, unchanged_claim=None, newest=Progress(2, 9))
-        assert await taken.has_member("a1")
-        unmount(point)
-        with pytest.raises(StorageLost):
-            await taken.has_member("a1")
+        taken = await two.claim()
+        assert files(taken) == {"log": "new"}
         await taken.give_up()
+
+
+async def test_disk_that_somebody_has_mounted_is_reported_and_left_alone(
+    target: Target, devices: tuple[str, str], tmp_path: Path
+) -> None:
+    one = Node(target, devices[0])
+    assert await one.disk.check() == ()
+    with mounted(one.device, tmp_path / "mnt"):
+        assert [problem.code for problem in await one.disk.check()] == ["quorum_disk_in_use"]
+        with pytest.raises(StorageLost, match=f"mounted on {tmp_path}/mnt"):
+            await one.disk.evidence()
+        with pytest.raises(StorageLost, match="mounted on"):
+            await one.disk.claim("c-1", 1, unchanged_claim=None, newest=NOTHING)
+        (tmp_path / "mnt/still-works").touch()
+
+
+async def test_disk_without_a_file_system_is_refused_and_keeps_no_reservation(
+    target: Target, devices: tuple[str, str]
+) -> None:
+    one = Node(target, devices[0])
+    run("wipefs", "--all", one.device)
+    assert [problem.code for problem in await one.disk.check()] == ["quorum_disk_without_file_system"]
+    with pytest.raises(ClaimRefused, match="no file system"):
+        await one.claim()
+    assert Reservations(one.session).keys() == ()
+
+
+async def test_check_refuses_what_is_refused_as_a_data_disk(devices: tuple[str, str], tmp_path: Path) -> None:
+    async def codes(path: str) -> list[str]:
+        return [problem.code for problem in await quorum_storage_problems("block_device", path, limit_s=LIMIT_S)]
+
+    disk = devices[0]
+    run("addpart", disk, "1", "8", "8")
+    try:
+        assert await codes(f"{disk}p1") == ["quorum_disk_not_whole"]
+    finally:
+        run("delpart", disk, "1")
+    assert await codes(str(tmp_path / "image")) == ["quorum_disk_not_whole"]
+    assert await codes(str(tmp_path / "missing")) == ["quorum_storage_unusable"]
+    assert await codes(disk) == ["quorum_storage_without_reservations"]

@@ -12,12 +12,11 @@ from pathlib import Path
 from typing import Protocol
 
 import pytest
-from servers.iscsi_target import Target, running_target
+from servers.iscsi_target import OpenDisk, Target, running_target
 
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.block_device import RENEWALS, STARTS, BlockDevice, ClaimKey
 from quorate.adapters.quorum_storage.directory import Directory
-from quorate.adapters.quorum_storage.scsi.reservations import Reservations
 from quorate.files.mounts import Mount, mount_of
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Progress, QuorumStorage, StorageLost
 from quorate.ports.quorum_storage_memory import MemoryStorage
@@ -116,12 +115,19 @@ class FolderMedium:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.attached = False
+        self.descriptors: tuple[int, ...] = ()
+
+    def problems(self) -> tuple[()]:
+        return ()
+
+    def require_unused(self) -> None:
+        """Do nothing: `test_device_file_system` tests this with real devices."""
 
     def attach(self) -> str:
         self.attached = True
         return str(self.folder)
 
-    def detach(self) -> None:
+    def detach(self, *, may_write: bool) -> None:
         self.attached = False
 
     def read_progress(self) -> bytes:
@@ -143,8 +149,8 @@ class DeviceWorld:
 
     def way(self, node: int) -> BlockDevice:
         if node not in self._devices:
-            reservations = Reservations(self._target.path(f"node{node}"))
-            self._devices[node] = BlockDevice(reservations, FolderMedium(self._folder), limit_s=20.0)
+            disk = OpenDisk(self._target.path(f"node{node}"))
+            self._devices[node] = BlockDevice(lambda: disk, FolderMedium(self._folder), limit_s=20.0)
         return self._devices[node]
 
     def kill_holder(self, control: Control) -> None:
@@ -319,6 +325,12 @@ async def test_unreachable_storage_does_not_count_as_one_without_the_data_of_a_m
 async def test_the_storage_of_another_cluster_is_refused(any_world: World) -> None:
     other = await any_world.way(1).claim("c-2", 1, unchanged_claim=None, newest=NOTHING)
     await other.give_up()
+    assert await refused(any_world, 2) in {"quorum_storage_foreign", "quorum_disk_reserved"}
+
+
+async def test_storage_that_another_cluster_has_retired_is_refused(any_world: World) -> None:
+    other = await any_world.way(1).claim("c-2", 1, unchanged_claim=None, newest=NOTHING)
+    await other.give_up(for_good=True)
     assert await refused(any_world, 2) == "quorum_storage_foreign"
 
 

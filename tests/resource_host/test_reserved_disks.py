@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from servers.iscsi_target import Session, Target, running_target, write
+from servers.iscsi_target import OpenDisk, Target, running_target, write
 
-from quorate.adapters.quorum_storage.scsi.commands import Status
-from quorate.adapters.quorum_storage.scsi.reservations import Reservations
+from quorate.adapters.scsi.commands import Status
+from quorate.adapters.scsi.reservations import Reservations
 from quorate.resource_host.reservations import HostedReservations
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, ReservedByOthers
@@ -39,17 +39,6 @@ def partition(tmp_path: Path) -> Iterator[str]:
         subprocess.run(("delpart", disk, "1"), check=True)
     finally:
         subprocess.run(("losetup", "--detach", disk), check=True)
-
-
-class OpenDisk:
-    """The disk as one node sees it. Like a real disk, it keeps its connection when the node closes it."""
-
-    def __init__(self, session: Session) -> None:
-        self.send = session.send
-        self.receive = session.receive
-
-    def close(self) -> None:
-        """Do nothing."""
 
 
 class Node:

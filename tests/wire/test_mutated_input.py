@@ -28,7 +28,7 @@ from in_soak import first
 from quorate.adapters import pki
 from quorate.adapters.etcd import log_end, messages, peers, protobuf
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.scsi import commands as scsi
+from quorate.adapters.scsi import commands as scsi
 from quorate.api.inputs import read_body
 from quorate.control.backup.restore_checks import object_problems
 from quorate.control.backup.restore_selection import read_contents

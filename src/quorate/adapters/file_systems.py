@@ -91,7 +91,7 @@ def is_released(device: str) -> bool:
     if is_network_source(device):
         return not is_mounted_anywhere(device)
     try:
-        os.close(os.open(device, os.O_RDWR | os.O_EXCL | os.O_CLOEXEC))
+        os.close(os.open(device, os.O_RDONLY | os.O_EXCL | os.O_CLOEXEC))
     except OSError as problem:
         if problem.errno not in {errno.EBUSY, errno.ENOENT}:
             raise
@@ -119,11 +119,28 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
         # If the file system was unmounted meanwhile, this folder belongs to another one, perhaps that of the machine.
         if os.fstat(folder).st_dev != mount.device:
             raise OSError(errno.ESTALE, f"another file system is mounted on {mount.point} now")
-        flags = _WRITE_EVERYTHING if write_everything else _WRITE_NOTHING
-        fcntl.ioctl(folder, _SHUT_DOWN, struct.pack("I", flags))
+        shut_down_at(folder, write_everything=write_everything)
     finally:
         os.close(folder)
     _record(mount)
+
+
+def shut_down_at(folder: int, *, write_everything: bool = False) -> None:
+    """Shut down the file system of an open folder, as `shut_down` does. Raises OSError."""
+    fcntl.ioctl(folder, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if write_everything else _WRITE_NOTHING))
+
+
+def drop_cache(device: str) -> None:
+    """Forget the blocks of an unmounted device that this node has read. Raises OSError.
+
+    Another node may have changed them. The kernel keeps them as long as any program has the device open, and a mount
+    would use them.
+    """
+    opened = os.open(device, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        os.posix_fadvise(opened, 0, 0, os.POSIX_FADV_DONTNEED)
+    finally:
+        os.close(opened)
 
 
 def flush_device(device: str, number: int) -> None:

@@ -84,7 +84,7 @@ class Control(Protocol):
     def data_dir(self) -> str:
         """Absolute path of the folder for the member's data.
 
-        The folder may be used only while this node controls the storage.
+        The folder may be used only while this node controls the storage, and only by processes that have `descriptors`.
         """
         ...
 
@@ -92,7 +92,7 @@ class Control(Protocol):
     def descriptors(self) -> tuple[int, ...]:
         """The file descriptors that every process that writes to the quorum storage must inherit.
 
-        The lock of the storage ends when all copies of these descriptors are closed.
+        The lock of a folder, or the mount of a disk, ends when all copies of these descriptors are closed.
         """
         ...
 
@@ -113,10 +113,12 @@ class Control(Protocol):
         """
         ...
 
-    async def give_up(self) -> None:
-        """Give up control of the storage. Do nothing if control is already lost.
+    async def give_up(self, *, for_good: bool = False) -> None:
+        """Give up control of the storage. Call this function also after control was lost.
 
-        The member whose data are on the storage must have ended before.
+        The member whose data are on the storage must have ended before. If the storage does not answer, the function
+        returns, and the rest is done when it answers again. `for_good` is True if the cluster does not use this storage
+        any more, so that it need not be protected.
         """
         ...
 

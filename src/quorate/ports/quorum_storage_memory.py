@@ -126,7 +126,7 @@ class MemoryControl:
             raise StorageLost("control is lost")
         return name in self._way.storage.members
 
-    async def give_up(self) -> None:
+    async def give_up(self, *, for_good: bool = False) -> None:  # noqa: ARG002 - it matters only to a disk
         """Give up control of the storage, and release its lock."""
         storage = self._way.storage
         if self._owns():

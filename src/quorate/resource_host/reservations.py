@@ -14,16 +14,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import hashlib
-import os
 import secrets
 from collections.abc import Callable
-from pathlib import Path
-from typing import Final, Protocol
+from typing import Final
 
 from quorate.adapters import file_systems
-from quorate.adapters.quorum_storage.scsi import reservations as scsi
-from quorate.adapters.quorum_storage.scsi.commands import Conflict, ScsiProblem, Transport
-from quorate.adapters.quorum_storage.scsi.sg_device import SgDevice
+from quorate.adapters.scsi import reservations as scsi
+from quorate.adapters.scsi.commands import Conflict, ScsiProblem
+from quorate.adapters.scsi.disks import Disk, NotReservable, open_disk
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.overriding import override
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers
@@ -32,26 +30,9 @@ COMMAND_LIMIT_S: Final = 10.0
 """Seconds in which a disk must answer a command."""
 
 
-class Disk(Transport, Protocol):
-    """A disk that is open for SCSI commands."""
-
-    def close(self) -> None:
-        """Close the disk."""
-        ...
-
-
-def open_disk(disk: str) -> Disk:
-    """Open a disk that can be reserved. Raises CannotReserve and OSError."""
-    number = file_systems.device_number(disk)
-    description = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
-    if (description / "partition").exists():
-        raise CannotReserve(f"{disk} is a partition, and only a whole disk can be reserved")
-    mapping = description / "dm/uuid"  # a device of the device mapper, such as a logical volume
-    if mapping.exists() and mapping.read_text().startswith("LVM-"):
-        raise CannotReserve(f"{disk} is a logical volume, and only its volume group can reserve the disks")
-    if mapping.exists():
-        raise CannotReserve(f"{disk} has several paths, or is encrypted, and cannot be reserved")
-    return SgDevice(Path(disk), limit_s=COMMAND_LIMIT_S)
+def open_data_disk(disk: str) -> Disk:
+    """Open a disk that can be reserved. Raises NotReservable and OSError."""
+    return open_disk(disk, limit_s=COMMAND_LIMIT_S)
 
 
 class HostedReservations(Reservations):
@@ -62,7 +43,7 @@ class HostedReservations(Reservations):
         resource_id: str,
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
-        open_disk: Callable[[str], Disk] = open_disk,
+        open_disk: Callable[[str], Disk] = open_data_disk,
     ) -> None:
         self._resource = int.from_bytes(hashlib.sha256(resource_id.encode()).digest()[:4])
         self._lease_is_valid = lease_is_valid
@@ -79,6 +60,8 @@ class HostedReservations(Reservations):
             await asyncio.to_thread(self._take, path, key)
         except Exception as problem:
             del self._keys[path]
+            if isinstance(problem, NotReservable):
+                raise CannotReserve(str(problem)) from problem
             if isinstance(problem, OSError | ScsiProblem):
                 raise CannotReserve(f"{disk} cannot be reserved: {problem}") from problem
             raise
@@ -90,7 +73,7 @@ class HostedReservations(Reservations):
         if key is not None:
             try:
                 await asyncio.to_thread(self._give_up, path, key)
-            except (OSError, ScsiProblem, CannotReserve) as problem:
+            except (OSError, ScsiProblem) as problem:
                 self._log(f"the reservation of {disk} stays until the next start of the resource: {problem}")
 
     @override

@@ -40,6 +40,10 @@ class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
     term: int = 0
     index: int = 0
     """The last log entry (term and index) that the member has reached, as far as the service knows."""
+    authorities: str = ""
+    """A digest of the certificate authorities that the member must accept. If it changes, the member is restarted."""
+    retired: bool = False
+    """True if the cluster does not use this storage any more."""
 
 
 class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False):
@@ -47,6 +51,8 @@ class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False
 
     controls_storage: bool = False
     runs: bool = False
+    authorities: str = ""
+    """The `authorities` of the order with which the member was last started."""
     lacks_data: bool = False
     reached: bool = False
     """True if the quorum storage answered when it was last read."""

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorate.adapters.quorum_storage.scsi.commands import Answer, Status
+from quorate.adapters.scsi.commands import Answer, Status
 
 TARGET = "iqn.2026-11.test.quorate:disk"
 DISK_BYTES = 16 << 20
@@ -122,6 +122,17 @@ class Session:
             )
         finally:
             self._library.scsi_free_scsi_task(done)
+
+
+class OpenDisk:
+    """The disk as one machine sees it. Like a real disk, it keeps its connection when the machine closes it."""
+
+    def __init__(self, session: Session) -> None:
+        self.send = session.send
+        self.receive = session.receive
+
+    def close(self) -> None:
+        """Do nothing."""
 
 
 def write(session: Session) -> int:

@@ -1,14 +1,16 @@
-"""The process that controls the quorum storage, with a real folder and without a database member."""
+"""The process that controls the quorum storage, with a real folder and without a real database member."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
 
 from quorate.adapters.quorum_storage.directory import Directory
-from quorate.model.base import encode
+from quorate.model.base import encode, replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.quorum.quorum_resource import QuorumStorageConnection
 from quorate.node.quorum.storage_process import QuorumStorageProcess, StorageNote
@@ -23,19 +25,38 @@ def order(folder: Path, *, known: bool) -> StorageOrder:
     )  # fmt: skip
 
 
-async def first_result(file_paths: FilePaths, wanted: StorageOrder) -> StorageProcessStatus:
-    """Return the status after the process has claimed the storage, or has found a reason against that."""
-    changed = asyncio.Event()
-    connection = QuorumStorageConnection(file_paths.quorum_socket, changed.set)
-    connection.order(wanted)
-    tasks = [asyncio.create_task(work) for work in (QuorumStorageProcess(file_paths).run(), connection.run())]
+async def used_storage(tmp_path: Path) -> tuple[Path, FilePaths]:
+    """Return a storage that another node has given up, and the folders of a node."""
+    folder, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
+    for made in (folder, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
+        made.mkdir(parents=True, exist_ok=True)
+    control = await Directory(folder, limit_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
+    await control.give_up()
+    return folder, file_paths
+
+
+class Service:
+    """Gives orders to the storage process, and reads its status."""
+
+    def __init__(self, file_paths: FilePaths) -> None:
+        self._changed = asyncio.Event()
+        self.connection = QuorumStorageConnection(file_paths.quorum_socket, self._changed.set)
+
+    async def until(self, holds: Callable[[StorageProcessStatus], bool]) -> StorageProcessStatus:
+        async with asyncio.timeout(20.0):
+            while (status := self.connection.storage_status) is None or not holds(status):
+                await self._changed.wait()
+                self._changed.clear()
+        return status
+
+
+@contextlib.asynccontextmanager
+async def running(file_paths: FilePaths, first: StorageOrder) -> AsyncIterator[Service]:
+    service = Service(file_paths)
+    service.connection.order(first)
+    tasks = [asyncio.create_task(work) for work in (QuorumStorageProcess(file_paths).run(), service.connection.run())]
     try:
-        while True:
-            await changed.wait()
-            changed.clear()
-            status = connection.storage_status
-            if status is not None and (status.controls_storage or status.code):
-                return status
+        yield service
     finally:
         for task in tasks:
             task.cancel()
@@ -47,11 +68,33 @@ async def test_older_storage_is_refused_only_if_the_cluster_has_a_member_there(
     tmp_path: Path, known: bool, code: str
 ) -> None:
     """A new folder was once refused if it had the name of a quorum storage that the cluster had given up."""
-    folder, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
-    for made in (folder, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
-        made.mkdir(parents=True, exist_ok=True)
+    folder, file_paths = await used_storage(tmp_path)
     file_paths.quorum_seen.write_bytes(encode(StorageNote(path=str(folder), term=3, index=900)))
-    control = await Directory(folder, limit_s=20.0).claim("c", 2, unchanged_claim=None, newest=Progress())
-    await control.give_up()
-    status = await first_result(file_paths, order(folder, known=known))
+    async with running(file_paths, order(folder, known=known)) as node:
+        status = await node.until(lambda status: status.controls_storage or bool(status.code))
     assert (status.controls_storage, status.code) == (not code, code)
+
+
+async def test_node_that_controls_a_storage_without_the_data_of_the_member_says_so(tmp_path: Path) -> None:
+    folder, file_paths = await used_storage(tmp_path)
+    async with running(file_paths, replace(order(folder, known=True), member="a1")) as node:
+        status = await node.until(lambda status: bool(status.code))
+        assert (status.controls_storage, status.lacks_data, status.code) == (True, True, "quorum_member_missing")
+        node.connection.order(order(folder, known=True))  # the cluster has removed this member
+        assert not (await node.until(lambda status: not status.code)).lacks_data
+
+
+async def test_new_authorities_restart_the_member_while_the_node_keeps_the_storage(tmp_path: Path) -> None:
+    folder, file_paths = await used_storage(tmp_path)
+    (folder / "member/a1").mkdir()
+    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"), authorities="old", profile="wide")
+    observer = Directory(folder, limit_s=20.0)
+    async with running(file_paths, first) as node:
+        await node.until(lambda status: status.runs)
+        before = (await observer.evidence()).claim
+        node.connection.order(replace(first, authorities="new"))
+        await node.until(lambda status: status.runs and status.authorities == "new")
+        after = (await observer.evidence()).claim
+    assert before is not None
+    assert after is not None
+    assert after.start == before.start

@@ -6,25 +6,14 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from servers.iscsi_target import Session, running_target
+from servers.iscsi_target import OpenDisk, running_target
 
-from quorate.adapters.quorum_storage.scsi.reservations import Reservations
+from quorate.adapters.scsi.reservations import Reservations
 from quorate.node.validation.shared_disks import SharedDisks, key_of, use_of
 
 pytestmark = pytest.mark.root
 
 SECRET = "5f" * 16
-
-
-class OpenDisk:
-    """The disk as one machine sees it. Its connection stays open, so that a test can look at the disk afterwards."""
-
-    def __init__(self, session: Session) -> None:
-        self.send = session.send
-        self.receive = session.receive
-
-    def close(self) -> None:
-        """Do nothing."""
 
 
 def test_second_machine_sees_the_reservation_and_is_refused_until_the_first_one_ends(tmp_path: Path) -> None:

@@ -5,29 +5,34 @@ of the key are its beat, which the holder raises by registering a new key. Anoth
 without a change for long enough preempts this key. From then on, the device refuses all writes of the former holder. So
 the takeover of the storage is safe even if the former holder was only suspended.
 
-A node mounts the file system after it has taken the reservation, and unmounts the file system before it releases the
-reservation.
+A node mounts the file system after it has taken the reservation, and takes the reservation only if it has no mount of
+the device. A node that gives up control unmounts, and keeps the reservation under a key that any node may preempt at
+once. So the device always refuses the late writes of a node that has lost it (decision 0210).
 """
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import hashlib
-import os
 import secrets
-import subprocess
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, Protocol
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.scsi.commands import Conflict
-from quorate.adapters.quorum_storage.scsi.reservations import Reservations
 from quorate.adapters.quorum_storage.worker import Worker
-from quorate.files.mounts import mount_of
-from quorate.model.base import LocalValue
+from quorate.adapters.scsi.commands import Conflict, ScsiProblem
+from quorate.adapters.scsi.disks import Disk, NotReservable
+from quorate.adapters.scsi.reservations import Reservations
+from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
 
+MOUNT_LIMIT_S: Final = 60.0
+"""The time limit for a mount, in seconds. After a power loss of the holder, the kernel first replays the journal."""
+RENEWALS_PER_LIMIT: Final = 4
+"""How often the key is renewed during a mount, within the time in which the device must answer."""
 RENEWALS: Final = 1 << 16
 STARTS: Final = 1 << 12
 
@@ -39,7 +44,7 @@ class ClaimKey(LocalValue):
 
     Of the 64 bits of a key, 16 stand for the cluster, 20 for the node, 12 for the claim and 16 for its beat. Numbers of
     nodes are never reused, so they can be much larger than the number of nodes. The beat starts again from 0 after some
-    hours. A key is never 0, which means *no key*, because nodes are numbered from 1.
+    hours. Nodes are numbered from 1, and a key with the node 0 says that its holder has given up control.
     """
 
     cluster: int
@@ -61,6 +66,14 @@ class ClaimKey(LocalValue):
         """Return the key with the next beat of the same claim."""
         return ClaimKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWALS)
 
+    def yielded(self) -> ClaimKey:
+        """Return the key with which this claim ends. Its number is never 0, which would mean *no key*."""
+        return ClaimKey(self.cluster, 0, self.start, self.renewal or 1)
+
+    def is_same_claim(self, other: ClaimKey) -> bool:
+        """Return True if both keys differ at most in their beat."""
+        return replace(other, renewal=self.renewal) == self
+
 
 def cluster_tag(cluster: str) -> int:
     """Return 16 bits that stand for the id of a cluster. 16 bits are enough to notice storage of another cluster."""
@@ -70,12 +83,25 @@ def cluster_tag(cluster: str) -> int:
 class Medium(Protocol):
     """The file system on the device. All methods may take long, and may raise OSError."""
 
-    def attach(self) -> str:
-        """Mount the file system and return its folder. Do nothing if it is mounted already."""
+    @property
+    def descriptors(self) -> tuple[int, ...]:
+        """The descriptors that keep the file system mounted. The tuple is empty if it is not mounted."""
         ...
 
-    def detach(self) -> None:
-        """Unmount the file system. Do nothing if it is not mounted."""
+    def problems(self) -> tuple[Problem, ...]:
+        """Return why the file system is unfit for a quorum storage."""
+        ...
+
+    def require_unused(self) -> None:
+        """Raise OSError if anything on this machine uses the device, for example the mount of a former claim."""
+        ...
+
+    def attach(self) -> str:
+        """Mount the file system of an unused device, and return its folder."""
+        ...
+
+    def detach(self, *, may_write: bool) -> None:
+        """Unmount the file system, if it is mounted. Without `may_write`, shut it down first."""
         ...
 
     def read_progress(self) -> bytes:
@@ -96,23 +122,32 @@ class BlockDevice:
 
     lock_ends_with_holder = False
 
-    def __init__(self, reservations: Reservations, medium: Medium, *, limit_s: float) -> None:
-        self._reservations = reservations
+    def __init__(self, open_disk: Callable[[], Disk], medium: Medium, *, limit_s: float) -> None:
+        """`open_disk` opens the device for each piece of work. The device must answer within `limit_s`."""
+        self._open_disk = open_disk
+        self._renewal_s = limit_s / RENEWALS_PER_LIMIT
         self.medium = medium
-        self.worker = Worker("quorum storage", limit_s, (ClaimRefused, _TakenByOtherNode))
+        self.worker = Worker("quorum storage", limit_s)
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return a problem if the device does not support reservations."""
-        try:
-            await self.worker.run(self._read_reservation)
-        except StorageLost as problem:
-            return (error("quorum_storage_without_reservations", problem=problem),)
-        return ()
+        """Return problems if the device cannot be reserved, is in use, or has no suitable file system."""
+        return await self.worker.run(self._check)
 
     async def evidence(self) -> Evidence:
-        """Return which node holds the reservation, and its beat. Raises StorageLost."""
-        seen = await self.worker.run(self._read_reservation)
-        return Evidence(_claim_of(seen) if seen is not None else None, yielded=False, locked=False)
+        """Return which node holds the reservation, and its beat.
+
+        Raises StorageLost, also if something else on this node uses the device, because the node could not take over.
+        """
+
+        def look() -> ClaimKey | None:
+            if not self.medium.descriptors:
+                self.medium.require_unused()
+            return self._read_reservation()
+
+        seen = await self.worker.run(look)
+        if seen is None or not seen.node:
+            return Evidence(None, yielded=seen is not None, locked=False)
+        return Evidence(_claim_of(seen), yielded=False, locked=False)
 
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
@@ -121,26 +156,70 @@ class BlockDevice:
 
         Raises ClaimRefused and StorageLost.
         """
-        key = ClaimKey(cluster_tag(cluster), node, secrets.randbelow(STARTS), secrets.randbelow(RENEWALS))
+        first_key = ClaimKey(cluster_tag(cluster), node, secrets.randbelow(STARTS), secrets.randbelow(RENEWALS))
         seen = await self.worker.run(self._read_reservation)
-        if seen is not None and seen.cluster != key.cluster:
-            raise ClaimRefused(error("quorum_storage_foreign", cluster="unknown"))
-        if seen is not None and (unchanged_claim is None or _claim_of(seen) != unchanged_claim):
+        if seen is not None and seen.cluster != first_key.cluster:
+            raise ClaimRefused(error("quorum_disk_reserved", key=f"{seen.number:#x}"))
+        if seen is not None and seen.node and _claim_of(seen) != unchanged_claim:
             raise ClaimRefused(error("quorum_storage_claim_moves", node=seen.node))
+        # With the reservation, a mount that was left could overwrite what other nodes have written since.
+        await self.worker.run(self.medium.require_unused)
         try:
-            await self.worker.run(lambda: self._take_reservation(key, seen))
-        except _TakenByOtherNode as problem:
-            raise ClaimRefused(error("quorum_storage_held", holder="another node")) from problem
-        try:
-            return await self._open(key, cluster, newest, known=known)
+            await self.worker.run(lambda: self._take_reservation(first_key, seen))
+            key, folder = await self.worker.run(lambda: self._mount(first_key), MOUNT_LIMIT_S)
+            claim = await self.worker.run(lambda: self._write_claim(key, cluster, newest, known=known))
         except BaseException:
-            with contextlib.suppress(StorageLost):
-                await self.worker.run(lambda: self.release_control(key))
+            # A device that had no reservation may be the wrong one, and is left without a reservation.
+            await self.worker.clean_up(lambda: self.release_control(first_key, for_good=seen is None))
             raise
+        return DeviceControl(self, key, claim, folder)
 
-    async def _open(self, key: ClaimKey, cluster: str, newest: Progress, *, known: bool) -> DeviceControl:
-        folder = await self.worker.run(self.medium.attach)
-        read = _record(await self.worker.run(self.medium.read_progress))
+    # The methods below run in a thread.
+
+    @contextlib.contextmanager
+    def _reservations(self) -> Iterator[Reservations]:
+        with contextlib.closing(self._open_disk()) as disk:
+            yield Reservations(disk)
+
+    def _check(self) -> tuple[Problem, ...]:
+        try:
+            self._read_reservation()
+        except FileNotFoundError:
+            raise
+        except NotReservable as problem:
+            return (error("quorum_disk_not_whole", where="storage", problem=problem),)
+        except (OSError, ScsiProblem) as problem:
+            unsupported = error("quorum_storage_without_reservations", where="storage", problem=problem)
+            return (unsupported, *self.medium.problems())
+        return self.medium.problems()
+
+    def _read_reservation(self) -> ClaimKey | None:
+        """Return the key that holds the reservation."""
+        with self._reservations() as reservations:
+            key = reservations.reservation().key
+        return ClaimKey.of(key) if key else None
+
+    def _take_reservation(self, key: ClaimKey, former: ClaimKey | None) -> None:
+        try:
+            with self._reservations() as reservations:
+                reservations.take(key.number, former.number if former is not None else 0)
+        except Conflict as problem:
+            raise ClaimRefused(error("quorum_storage_held", holder="another node")) from problem
+
+    def _mount(self, key: ClaimKey) -> tuple[ClaimKey, str]:
+        """Mount the file system, and raise the beat meanwhile. Return the last key, and the folder."""
+        with concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="quorum-mount") as pool:
+            mounting = pool.submit(self.medium.attach)
+            while not concurrent.futures.wait([mounting], self._renewal_s).done:
+                self.renewal(key)
+                key = key.renewed()
+        try:
+            return key, mounting.result()
+        except OSError as problem:
+            raise ClaimRefused(error("quorum_disk_not_mounted", problem=problem)) from problem
+
+    def _write_claim(self, key: ClaimKey, cluster: str, newest: Progress, *, known: bool) -> Claim:
+        read = _record(self.medium.read_progress())
         if read is not None and read[0].cluster != cluster:
             raise ClaimRefused(error("quorum_storage_foreign", cluster=read[0].cluster))
         if read is None and known:
@@ -149,49 +228,43 @@ class BlockDevice:
         if last_progress < newest:
             raise ClaimRefused(error("quorum_storage_older", found=last_progress.words, seen=newest.words))
         claim = Claim(cluster, key.node, f"{key.start:x}", key.renewal, last_progress)
-        await self.worker.run(lambda: self.medium.write_progress(claim_block.encode(claim, yielded=False)))
-        return DeviceControl(self, key, claim, folder)
-
-    # The methods below run in a thread.
-
-    def _read_reservation(self) -> ClaimKey | None:
-        """Return the key that holds the reservation."""
-        key = self._reservations.reservation().key
-        return ClaimKey.of(key) if key else None
-
-    def _take_reservation(self, key: ClaimKey, former: ClaimKey | None) -> None:
-        try:
-            self._reservations.take(key.number, former.number if former is not None else 0)
-        except Conflict as problem:
-            raise _TakenByOtherNode from problem
+        self.medium.write_progress(claim_block.encode(claim, yielded=False))
+        return claim
 
     def renewal(self, key: ClaimKey) -> None:
         """Raise the beat: register the next key. Raises Conflict if another node has preempted the present key."""
-        self._reservations.change_key(key.number, key.renewed().number)
+        with self._reservations() as reservations:
+            reservations.change_key(key.number, key.renewed().number)
 
-    def release_control(self, key: ClaimKey) -> None:
-        """Unmount the file system and release the reservation.
+    def release_control(self, key: ClaimKey, *, for_good: bool) -> None:
+        """Unmount the file system. If the claim of `key` still holds the reservation, let other nodes take it at once.
 
-        The file system is unmounted first, because after the release the device refuses the remaining writes.
+        The device says which beat the claim has, because a renewal may have arrived after its time limit.
         """
-        self.medium.detach()
-        self._reservations.give_up(key.number)
-
-
-class _TakenByOtherNode(Exception):
-    """Raised if another node took the reservation before this node."""
+        held = None
+        with contextlib.suppress(OSError, ScsiProblem):
+            held = self._read_reservation()
+        if held is None or not held.is_same_claim(key):
+            self.medium.detach(may_write=False)
+            return
+        self.medium.detach(may_write=True)
+        self.medium.require_unused()
+        with self._reservations() as reservations:
+            if for_good:
+                reservations.give_up(held.number)
+            else:
+                reservations.change_key(held.number, held.yielded().number)
 
 
 class DeviceControl:
     """Implements `Control` for a node that holds the reservation of the device."""
 
-    descriptors: tuple[int, ...] = ()
-
     def __init__(self, device: BlockDevice, key: ClaimKey, claim: Claim, folder: str) -> None:
         self._device = device
         self._key = key
-        self._lost = False
+        self._lost = self._given_up = False
         self.claim = claim
+        self.descriptors = device.medium.descriptors
         self.data_dir = f"{folder}/member"
 
     async def renew(self, progress: Progress) -> None:
@@ -229,12 +302,12 @@ class DeviceControl:
 
         return await self._device.worker.run(look)
 
-    async def give_up(self) -> None:
-        """Unmount the file system and release the reservation. Do nothing if control was lost."""
-        self._lost = True
-        key = self._key
-        with contextlib.suppress(StorageLost):
-            await self._device.worker.run(lambda: self._device.release_control(key))
+    async def give_up(self, *, for_good: bool = False) -> None:
+        """Unmount the file system, and let other nodes take the reservation. With `for_good`, remove it."""
+        if not self._given_up:  # otherwise, the mount may belong to the next claim
+            self._lost = self._given_up = True
+            self.descriptors = ()
+            await self._device.worker.clean_up(lambda: self._device.release_control(self._key, for_good=for_good))
 
 
 def _record(block: bytes) -> tuple[Claim, bool] | None:
@@ -247,55 +320,3 @@ def _record(block: bytes) -> tuple[Claim, bool] | None:
 
 def _claim_of(key: ClaimKey) -> Claim:
     return Claim("", key.node, f"{key.start:x}", key.renewal, Progress())
-
-
-PROGRESS_FILE: Final = "quorate-progress"
-TOOL_LIMIT_S: Final = 60.0
-"""The time limit for the commands mount and umount, in seconds. mount(8) may have to replay a journal."""
-
-
-class DeviceFileSystem:
-    """Implements `Medium` with mount(8) and umount(8), which need root. The progress is recorded in a file."""
-
-    def __init__(self, device: Path, mount_point: Path) -> None:
-        self._device = device
-        self._point = mount_point
-
-    def attach(self) -> str:
-        """Mount the file system. Do nothing if it is mounted already. Raises OSError."""
-        self._point.mkdir(parents=True, exist_ok=True)
-        if not self._is_mounted():
-            _run("mount", "-o", "noatime,nodev,noexec,nosuid", str(self._device), str(self._point))
-        (self._point / "member").mkdir(mode=0o700, exist_ok=True)
-        return str(self._point)
-
-    def detach(self) -> None:
-        """Unmount the file system. Do nothing if it is not mounted. Raises OSError."""
-        if self._is_mounted():
-            _run("umount", str(self._point))
-
-    def read_progress(self) -> bytes:
-        """Return the record of the member's progress. The result is empty if there is no record. Raises OSError."""
-        path = self._point / PROGRESS_FILE
-        return path.read_bytes() if path.exists() else b""
-
-    def write_progress(self, block: bytes) -> None:
-        """Replace the record of the member's progress, and flush it to the device. Raises OSError."""
-        descriptor = os.open(self._point / PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            os.pwrite(descriptor, block, 0)
-            os.fdatasync(descriptor)
-        finally:
-            os.close(descriptor)
-
-    def _is_mounted(self) -> bool:
-        return mount_of(self._point).point == self._point.resolve()
-
-
-def _run(*words: str) -> None:
-    try:
-        done = subprocess.run(words, capture_output=True, text=True, timeout=TOOL_LIMIT_S, check=False)
-    except subprocess.TimeoutExpired as problem:
-        raise OSError(f"{words[0]} did not end within {TOOL_LIMIT_S:.0f} s") from problem
-    if done.returncode != 0:
-        raise OSError(f"{' '.join(words)}: {done.stderr.strip() or f'exit status {done.returncode}'}")

@@ -19,7 +19,6 @@ import fcntl
 import os
 import secrets
 import struct
-import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -72,24 +71,20 @@ class Directory:
         """Take the lock, check the storage, and write the claim. Raises ClaimRefused and StorageLost."""
         wanted = Claim(cluster, node, secrets.token_hex(8), 0, Progress())
         taken: list[int] = []
-        abandoned = threading.Event()
-
-        def release_lock() -> None:
-            with contextlib.suppress(IndexError):
-                os.close(taken.pop())
 
         def work() -> Claim:
             claim, lock = self._claim(wanted, unchanged_claim, newest, known=known)
             taken.append(lock)
-            if abandoned.is_set():  # the caller was cancelled, so nobody else would release the lock
-                release_lock()
             return claim
+
+        def release_lock() -> None:
+            for lock in taken:
+                os.close(lock)
 
         try:
             return DirectoryControl(self, await self.worker.run(work), taken.pop())
         except BaseException:
-            abandoned.set()
-            release_lock()
+            await self.worker.clean_up(release_lock)  # work that hangs may still take the lock
             raise
 
     # The methods below run in the thread of the worker.
@@ -240,14 +235,15 @@ class DirectoryControl:
 
         return await storage.worker.run(look)
 
-    async def give_up(self) -> None:
+    async def give_up(self, *, for_good: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
         """Write into the claim that this node gives up control, if the storage can be written, and release the lock."""
         with contextlib.suppress(StorageLost):
             await self._write(self.claim, yielded=True)
         self._lost = True
         if self._lock >= 0:
-            os.close(self._lock)
-            self._lock = -1
+            # On NFS, closing can hang. And the lock must last until a write that hangs has ended.
+            lock, self._lock = self._lock, -1
+            await self._storage.worker.clean_up(lambda: os.close(lock))
 
     async def _write(self, claim: Claim, *, yielded: bool) -> None:
         if self._lost:

@@ -1,11 +1,13 @@
 """Run all work on a storage in one thread, so that storage that hangs blocks nothing else.
 
-While one piece of work hangs, every further piece of work fails at once. So the number of threads does not grow.
+While one piece of work hangs, every further piece of work fails at once. So the number of threads does not grow. Only
+clean-up waits for its turn.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
@@ -29,21 +31,39 @@ class Worker:
         self._answers: tuple[type[Exception], ...] = (StorageLost, *answers)
         self._hangs: Callable[[], bool] = lambda: False
 
-    async def run(self, work: Callable[[], T]) -> T:
-        """Run one piece of work in the thread, and return its result.
+    async def run(self, work: Callable[[], T], limit_s: float | None = None) -> T:
+        """Run one piece of work in the thread, and return its result. `limit_s` replaces the usual time limit.
 
         Raises StorageLost if the storage fails or the work takes too long, and the errors in `answers`. Other people
         may be able to write to the storage, and nothing that they write there may end the service.
         """
         if self._hangs():
             raise StorageLost(f"{self._name} does not answer")
+        return await self._result(asyncio.get_running_loop().run_in_executor(self._pool, work), limit_s)
+
+    async def clean_up(self, work: Callable[[], object]) -> None:
+        """Run `work` after all earlier work, however long that hangs. Errors of the storage are ignored.
+
+        Return when the work is done, or when the storage does not answer. Other work is refused until it is done.
+        """
         task = asyncio.get_running_loop().run_in_executor(self._pool, work)
+        if self._hangs():
+            self._leave_behind(task)
+            return
+        with contextlib.suppress(StorageLost):
+            await self._result(task)
+
+    def _leave_behind(self, task: asyncio.Future[T]) -> None:
+        self._hangs = lambda: not task.done()
+        task.add_done_callback(_ignore_late_error)
+
+    async def _result(self, task: asyncio.Future[T], limit_s: float | None = None) -> T:
+        limit_s = limit_s or self._limit_s
         try:
-            return await asyncio.wait_for(asyncio.shield(task), self._limit_s)
+            return await asyncio.wait_for(asyncio.shield(task), limit_s)
         except TimeoutError as problem:
-            self._hangs = lambda: not task.done()
-            task.add_done_callback(_ignore_late_error)
-            raise StorageLost(f"{self._name} has not answered for {self._limit_s:g} s") from problem
+            self._leave_behind(task)
+            raise StorageLost(f"{self._name} has not answered for {limit_s:g} s") from problem
         except self._answers:
             raise
         except Exception as problem:  # whatever the storage contains

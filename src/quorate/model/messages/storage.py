@@ -91,6 +91,44 @@ PROBLEMS: Final[Messages] = {
         "is not mounted.",
         remedy="create the folder, or mount the storage first",
     ),
+    "quorum_disk_in_use": Message(
+        "{problem}",
+        cause="Only the cluster may mount a quorum disk. Another mount would destroy the data on it.",
+        remedy="use a disk that nothing else uses; or unmount it on every node, and remove it from /etc/fstab",
+    ),
+    "quorum_disk_not_mounted": Message(
+        "{problem}",
+        cause="The node has reserved the quorum disk, but the kernel does not mount its file system.",
+        remedy="see the cause with dmesg. If the file system is damaged, make it again (docs/howto/quorum-disk.md)",
+    ),
+    "quorum_disk_not_whole": Message(
+        "{problem}",
+        cause="A reservation covers a whole disk, and lets only one path of one machine write.",
+        remedy="use a whole disk with one path, a folder, or a witness host",
+    ),
+    "quorum_disk_reserved": Message(
+        "another system has reserved the quorum disk, with the key {key}",
+        cause="The disk belongs to another cluster or to a resource, or a former cluster has left its reservation.",
+        remedy="use another disk. If nothing uses this one, remove the reservation with sg_persist "
+        "(docs/howto/quorum-disk.md)",
+    ),
+    "quorum_disk_without_file_system": Message(
+        "a quorum disk needs the file system ext4 or XFS, but {path} has {found}",
+        cause="The database member on the quorum disk keeps its data in files. Quorate never formats a disk.",
+        remedy="if the disk has no data that you need, format it on one node: mkfs.ext4 {path}",
+    ),
+    "quorum_member_missing": Message(
+        "the data of the quorum resource are missing on {path}, so it cannot vote",
+        cause="The node controls the quorum storage, but the folder of the database member is not there. A member that "
+        "has voted never starts again with empty data.",
+        remedy="start all nodes. If they have a majority, the cluster creates the data again. If a node is lost for "
+        "good: quorate cluster start --force-quorum",
+    ),
+    "quorum_storage_blocks": Message(
+        "this node cannot use the quorum storage: {why}",
+        cause="The database does not answer, and the vote of the quorum resource may be what it lacks.",
+        remedy="{steps}",
+    ),
     "quorum_storage_claim_moves": Message(
         "{node!n} may still control the quorum storage: this node has not watched the claim of that node "
         "for long enough",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
@@ -23,7 +23,14 @@ PAUSE_S: Final = 0.05
 class KeyActivation:
     """Makes the processes of one node use new shared keys."""
 
-    def __init__(self, context: NodeContext, certificate_renewed: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        context: NodeContext,
+        certificate_renewed: Callable[[], None],
+        restart_quorum_member: Callable[[float], Awaitable[None]],
+    ) -> None:
+        """`restart_quorum_member` gets a time limit in seconds, and returns when that member works again."""
+        self._restart_quorum_member = restart_quorum_member
         self._context = context
         self._certificate_renewed = certificate_renewed
 
@@ -40,10 +47,10 @@ class KeyActivation:
         former = self._context.processes.get("etcd", 0)
         # etcd reads the accepted authorities only when it starts, so it must restart. etcd is killed here, because it
         # can hang when it is asked to end. A killed etcd loses no data.
-        for name in ("etcd", channel.QUORUM_STORAGE):
-            self._context.send_to_sentinel(channel.RestartProcess(name))
+        self._context.send_to_sentinel(channel.RestartProcess("etcd"))
         if former:
             await self._wait_for_member(former)
+        await self._restart_quorum_member(MEMBER_LIMIT_S)  # only now, so that two votes are never missing together
 
     async def _wait_for_member(self, former: int) -> None:
         """Wait until the restarted member of the database follows a leader. No other voter may restart before that."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -18,7 +19,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.core.quorum.storage_claims import ControlMode, wanted_mode
 from quorate.model import keys
-from quorate.model.base import decode, encode
+from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QuorumFact, QuorumSpec
 from quorate.model.records import Put, Unchanged
@@ -67,6 +68,11 @@ class QuorumStorageConnection:
             if self._writer is not None:
                 self._writer.write(quorum_channel.encode(order))
 
+    def retire(self) -> None:
+        """Tell the storage process that the cluster does not use the quorum storage any more."""
+        if self._order is not None:
+            self.order(replace(self._order, mode="release", retired=True))
+
     async def run(self) -> None:
         """Connect to the storage process and read its status. Connect again after a loss. Never returns."""
         while True:
@@ -104,6 +110,7 @@ class QuorumResourceTask:
         self._progress = (0, 0)
         self._progress_at = 0.0
         self._leaving = False
+        self._authorities = ""
         self.witness = WitnessCheck(context.file_paths)
 
     @property
@@ -155,6 +162,36 @@ class QuorumResourceTask:
         except TimeoutError:
             log.warning("quorum resource", detail="no other node has taken the quorum storage over in time")
 
+    async def use_new_authorities(self, limit_s: float) -> None:
+        """Restart the member on the quorum storage, if it runs here, because etcd reads its authorities only once.
+
+        This node keeps control of the storage. Wait up to `limit_s` until the new member follows a leader.
+        """
+        self._authorities = ""
+        self._update_order()
+        if not self.storage_status.runs:
+            return
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(limit_s):
+                while self.storage_status.controls_storage:
+                    with contextlib.suppress(EtcdError):
+                        is_new = self.storage_status.authorities == self._authorities
+                        if is_new and (await self._context.etcd_client.status(self._member_url())).leader:
+                            return
+                    await asyncio.sleep(CONNECTION_RETRY_S)
+
+    def _member_url(self) -> str:
+        own = self._context.own_spec()
+        return f"https://{own.fabric_address}:{own.quorum_client_port}"
+
+    def _accepted_authorities(self) -> str:
+        """Return a digest of the authorities in the file that a member reads when it starts."""
+        if not self._authorities:
+            with contextlib.suppress(OSError):  # no member can start without this file
+                accepted = (self._context.file_paths.pki / "node-ca.pem").read_bytes()
+                self._authorities = hashlib.sha256(accepted).hexdigest()
+        return self._authorities
+
     def _update_order(self) -> None:
         context, spec = self._context, self._context.quorum_spec
         now = boot_time_s()
@@ -186,10 +223,10 @@ class QuorumResourceTask:
         self.connection.order(self._order(spec, own, mode))
 
     def _end_storage_process(self) -> None:
-        """End the storage process, because there is no quorum resource any more.
-
-        The storage process releases the quorum storage before it ends.
-        """
+        """End the storage process as soon as it has released the storage, which the cluster does not use any more."""
+        self.connection.retire()
+        if self.storage_status.controls_storage:
+            return
         context = self._context
         context.send_to_sentinel(channel.EndProcess(channel.QUORUM_STORAGE))
         if self._running is not None:
@@ -214,6 +251,7 @@ class QuorumResourceTask:
             argv=self._argv(own, spec),
             term=self._progress[0],
             index=self._progress[1],
+            authorities=self._accepted_authorities(),
         )
 
     def _argv(self, own: NodeSpec, spec: QuorumSpec) -> tuple[str, ...]:
@@ -290,11 +328,8 @@ class QuorumResourceTask:
         if not self.storage_status.runs or boot_time_s() < self._progress_at:
             return
         self._progress_at = boot_time_s() + PROGRESS_S
-        own = context.own_spec()
         try:
-            status = await context.etcd_client.status(
-                f"https://{own.fabric_address}:{own.quorum_client_port}", timeout_s=context.timings.heartbeat_s
-            )
+            status = await context.etcd_client.status(self._member_url(), timeout_s=context.timings.heartbeat_s)
         except EtcdError:
             return
         self._progress = (status.raftTerm, status.raftIndex)

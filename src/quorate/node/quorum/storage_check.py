@@ -18,7 +18,6 @@ async def quorum_storage_problems(kind: StorageKind, path: str, *, limit_s: floa
     if kind != "directory" and kind != "block_device":  # noqa: PLR1714 - so that the type is narrowed
         return ()
     try:
-        storage = open_storage(kind, Path(path), mount_point=Path("/nowhere"), limit_s=limit_s)
-        return await storage.check()
-    except (OSError, ValueError, StorageLost) as problem:  # ValueError: no file has such a name
+        return await open_storage(kind, Path(path), limit_s=limit_s).check()
+    except StorageLost as problem:
         return (error("quorum_storage_unusable", where="storage", path=path, problem=problem),)

@@ -4,9 +4,11 @@ The service gives orders to the storage process, and `core.quorum.storage_claims
 is a child of the sentinel, not of the service. So a restart of the service costs no vote, and a storage that hangs
 affects no other process.
 
-The database member inherits the lock of the quorum storage, and the kernel kills the member when the storage process
-ends. When the storage process is stopped, it first ends the member, then gives up the claim, and then closes its
-socket. The storage process does only one action at a time. Between two actions, it waits until the next action is due,
+The database member inherits the lock or the mount of the quorum storage, and the kernel kills the member when the
+storage process ends. When the storage process is stopped, it first ends the member, then gives up the claim, and then
+closes its socket.
+
+The storage process does only one action at a time. Between two actions, it waits until the next action is due,
 an order comes, or the member ends.
 """
 
@@ -35,6 +37,7 @@ from quorate.core.quorum.storage_claims import (
     TakeControl,
 )
 from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.problems import error
 from quorate.node.config.identity import write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
@@ -50,6 +53,8 @@ An older copy of the storage is detected even if the noted log position is some 
 """
 MEMBER_LIMIT_S: Final = 3.0
 """Seconds after SIGTERM until a member that has not ended is killed."""
+OVER_WITH_A_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
+"""The problems that are over when another node of the cluster has claimed the storage."""
 
 
 class QuorumMember:
@@ -185,15 +190,7 @@ class QuorumStorageProcess:
         # A renewal that hangs must be given up while there is still time to end the member within the length of a
         # lease.
         limit_s = timings.lease_s - 2 * timings.heartbeat_s
-        mount_point = self._file_paths.run / "quorum"
-        self._storage_control = None
-        try:
-            self._storage = open_storage(order.kind, Path(order.path), mount_point=mount_point, limit_s=limit_s)
-        except OSError as problem:
-            self._storage = None
-            remedy = "check that this node can reach the storage; the node tries again by itself"
-            self._update_status(code="quorum_storage_unusable", problem=str(problem), remedy=remedy)
-            return
+        self._storage = open_storage(order.kind, Path(order.path), limit_s=limit_s)
         try:
             falls = self._storage.lock_ends_with_holder
         except OSError:
@@ -205,10 +202,11 @@ class QuorumStorageProcess:
     async def _step(self) -> None:
         storage_control, order = self._storage_control, self._order
         if storage_control is None or order is None:
-            await self._pause(1.0 if order is not None else 3600.0)
-            if order is not None and self._storage_control is None:
-                self._order = None  # open the storage again at the next step
+            await self._pause(3600.0)
             return
+        if self._member.running and self._server.storage_status.authorities != order.authorities:
+            _log("the database member of the quorum resource is restarted, so that it accepts the new keys")
+            await self._member.end(limit_s=0.0)  # etcd can hang when it is asked to end, and a kill loses no data
         self._check_member_process(storage_control)
         if self._data_in_doubt(storage_control, order):
             await self._check_data(storage_control, order)
@@ -229,7 +227,7 @@ class QuorumStorageProcess:
                     self._update_status(runs=False)
                 await self._member.end(limit_s=0.0 if at_once else MEMBER_LIMIT_S)
             case ReleaseControl(reason=reason):
-                await self._release_storage(storage_control, reason)
+                await self._release_storage(storage_control, order, reason)
             case None:
                 await self._pause(storage_control.deadline(now) - now)
 
@@ -265,8 +263,8 @@ class QuorumStorageProcess:
             self._note_progress(claim.progress)
         storage_status = self._server.storage_status
         self._update_status(reached=True, holder=claim.node if claim is not None and not seen.yielded else 0)
-        over = storage_status.code == "quorum_storage_empty" and claim is not None
-        if over or storage_status.code in {"quorum_storage_lost", "quorum_storage_unusable"}:
+        over = storage_status.code in OVER_WITH_A_CLAIM and claim is not None
+        if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 
     def _sight(self, seen: Evidence) -> ClaimStatus:
@@ -296,6 +294,8 @@ class QuorumStorageProcess:
         storage_control.claimed(sent_at, boot_time_s())
         _log(f"this node controls the quorum storage {order.path}")
         self._update_status(controls_storage=True, reached=True, holder=order.node, code="", problem="", remedy="")
+        if boot_time_s() >= sent_at + storage_control.timings.heartbeat_s:
+            await self._renew(storage_control, order)  # a slow mount can take longer than the claim counts
 
     async def _renew(self, storage_control: StorageControl, order: StorageOrder) -> None:
         assert self._control is not None
@@ -336,15 +336,25 @@ class QuorumStorageProcess:
             self._has_data = None
             self._report_loss(lost)
             return
-        self._update_status(lacks_data=not self._has_data and not self._may_create(order))
+        if self._has_data or self._may_create(order):
+            self._forget_missing_data()
+        else:
+            missing = error("quorum_member_missing", path=order.path)
+            self._update_status(lacks_data=True, code=missing.code, problem=missing.what, remedy=missing.remedy)
 
-    async def _release_storage(self, storage_control: StorageControl, reason: str) -> None:
+    def _forget_missing_data(self) -> None:
+        if self._server.storage_status.code == "quorum_member_missing":
+            self._update_status(lacks_data=False, code="", problem="", remedy="")
+        self._update_status(lacks_data=False)
+
+    async def _release_storage(self, storage_control: StorageControl, order: StorageOrder, reason: str) -> None:
         assert self._control is not None
         _log(f"this node releases the quorum storage: {reason}")
-        await self._control.give_up()
+        await self._control.give_up(for_good=order.retired)
         self._control, self._has_data = None, None
         storage_control.control_released(boot_time_s())
-        self._update_status(controls_storage=False, runs=False, lacks_data=False, holder=0)
+        self._forget_missing_data()
+        self._update_status(controls_storage=False, runs=False, holder=0)
 
     # ---------------------------------------------------------------- the member
 
@@ -367,7 +377,7 @@ class QuorumStorageProcess:
         await self._member.start(order.argv, folder, self._control.descriptors)
         storage_control.started()
         self._has_data = None  # the member may be creating its data now
-        self._update_status(runs=True, lacks_data=False)
+        self._update_status(runs=True, authorities=order.authorities)
 
     def _check_member_process(self, storage_control: StorageControl) -> None:
         order = self._order
@@ -376,7 +386,7 @@ class QuorumStorageProcess:
             self._update_status(runs=False)
         if order is not None and order.member != self._checked_member:
             self._has_data = None
-            self._update_status(lacks_data=False)
+            self._forget_missing_data()
 
     def _report_loss(self, lost: StorageLost, remedy: str = "wait: the node tries again by itself") -> None:
         self._update_status(reached=False, code="quorum_storage_lost", problem=str(lost), remedy=remedy)

@@ -19,6 +19,7 @@ from quorate.node.keys.certificate_renewal import CertificateRenewalTask
 from quorate.node.keys.key_replacement import KeyReplacementTask
 from quorate.node.keys.used_keys import KeyActivation
 from quorate.node.log_size import keep_logs_short
+from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.decisions.loop import ServiceDecisions
@@ -63,6 +64,7 @@ class BackgroundTasks:
         api: ApiContext,
         listeners: ApiListeners,
         own_eviction: OwnEviction,
+        quorum: QuorumResourceTask,
     ) -> None:
         def keys_asked() -> None:
             decisions.wait_for_keys(known=True)
@@ -84,7 +86,7 @@ class BackgroundTasks:
         self.shared_keys = KeyReplacementTask(
             context,
             listeners.ask_keys,
-            KeyActivation(context, listeners.certificate_renewed).changed,
+            KeyActivation(context, listeners.certificate_renewed, quorum.use_new_authorities).changed,
             own_eviction.evicted,
             keys_asked,
         )

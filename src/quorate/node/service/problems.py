@@ -13,7 +13,7 @@ from quorate.model.quorum.store_member import MemberFact
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.context import NodeContext
 from quorate.node.quorum.light_witness import LightWitnessTask
-from quorate.node.quorum.witness_check import WitnessCheck
+from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.background import BackgroundTasks
 from quorate.node.service.link_wait import LinkWait, lost_addresses, working_addresses
 from quorate.wire.lease_page import boot_time_s
@@ -26,20 +26,22 @@ class NodeProblems(LocalValue):
     background: BackgroundTasks
     links: LinkWait
     light: LightWitnessTask
-    witness: WitnessCheck
+    quorum: QuorumResourceTask
 
     def all(self) -> tuple[Problem, ...]:
         """Return all present problems of this node."""
         background = self.background
         waits = None if self.context.is_up() else self.links.problem
+        silence = self._silence()
         found = (
             background.certificate.problem,
-            self._silence(),
+            silence,
+            self._quorum_storage() if silence is not None else None,
             background.local_copy.older_database,
             background.local_copy.problem,
             waits,
             self.light.problem(),
-            self.witness.problem,
+            self.quorum.witness.problem,
             self._older_disk(),
             self._taken_port(),
             self._older_release(),
@@ -60,6 +62,13 @@ class NodeProblems(LocalValue):
         remedy = remedy_for_silence(report, nodes, own, view.authority.voters, lost=lost, runs=runs)
         has_answered = bool(context.replica_updated_at)
         return silence_problem(context.replica_age_s(), lease_over=lease_over, has_answered=has_answered, remedy=remedy)
+
+    def _quorum_storage(self) -> Problem | None:
+        """Return why this node cannot use the quorum storage. Without a database, no other report can say so."""
+        status = self.quorum.storage_status
+        if not status.code:
+            return None
+        return error("quorum_storage_blocks", where="quorum", why=status.problem, steps=status.remedy)
 
     def _older_disk(self) -> Problem | None:
         """Return a problem if this node's database member does not run because of the data on its disk."""

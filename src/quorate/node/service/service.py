@@ -98,13 +98,14 @@ class Service:
             api=api,
             listeners=self._api,
             own_eviction=own_eviction,
+            quorum=self._quorum,
         )
         self._problems = NodeProblems(
             context,
             background=self._background,
             links=self._links,
             light=self._light,
-            witness=self._quorum.witness,
+            quorum=self._quorum,
         )
         self._hosts.save_last_changes = self._background.checkpoints.save_last_changes
         self._hosts.answer_program = ProgramRequests(

@@ -10,15 +10,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Final
 
 from quorate.adapters.quorum_storage.block_device import RENEWALS
-from quorate.adapters.quorum_storage.scsi.commands import Conflict, ScsiProblem, Transport
-from quorate.adapters.quorum_storage.scsi.reservations import Reservations
-from quorate.adapters.quorum_storage.scsi.sg_device import SgDevice
+from quorate.adapters.scsi.commands import Conflict, ScsiProblem
+from quorate.adapters.scsi.disks import Disk, open_disk
+from quorate.adapters.scsi.reservations import Reservations
 from quorate.schema.validation import ReservationTrial
 
 COMMAND_LIMIT_S: Final = 5.0
@@ -27,28 +26,14 @@ _KEY_BITS: Final = 56
 """The bits of a key that all machines of one validation have in common. The others have the number of the machine."""
 
 
-class Disk(Transport, Protocol):
-    """A disk that is open for SCSI commands."""
-
-    def close(self) -> None:
-        """Close the disk."""
-        ...
-
-
 def open_unused(disk: str) -> Disk:
     """Open a disk that nothing on this machine uses. Raises OSError."""
-    number = os.stat(disk).st_rdev  # noqa: PTH116 - a device, not a file
-    description = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
-    if (description / "partition").exists():
-        raise OSError(errno.EINVAL, "it is a partition, and only a whole disk can be reserved")
-    if (description / "dm").exists():
-        raise OSError(errno.EINVAL, "it is a logical volume, is encrypted, or has several paths")
-    return SgDevice(Path(disk), limit_s=COMMAND_LIMIT_S, exclusive=True)
+    return open_disk(disk, limit_s=COMMAND_LIMIT_S, exclusive=True)
 
 
 def open_for_reading(disk: str) -> Disk:
     """Open a disk that may be in use. Raises OSError."""
-    return SgDevice(Path(disk), limit_s=COMMAND_LIMIT_S)
+    return open_disk(disk, limit_s=COMMAND_LIMIT_S)
 
 
 def uses_of(paths: Iterable[str]) -> dict[str, str]:

@@ -9,8 +9,8 @@ import contextlib
 from collections.abc import Callable
 from typing import Final
 
-from quorate.adapters.quorum_storage.scsi import commands
-from quorate.adapters.quorum_storage.scsi.commands import Action, Answer, Conflict, Reservation, ScsiProblem, Transport
+from quorate.adapters.scsi import commands
+from quorate.adapters.scsi.commands import Action, Answer, Conflict, Reservation, ScsiProblem, Transport
 from quorate.model.shown_text import readable
 
 TRIES: Final = 8

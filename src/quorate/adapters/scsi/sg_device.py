@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.quorum_storage.scsi.commands import Answer, Status, decode_sense
+from quorate.adapters.scsi.commands import Answer, Status, decode_sense
 
 SG_IO: Final = 0x2285
 _TO_DEVICE, _FROM_DEVICE, _NO_DATA = -2, -3, -1

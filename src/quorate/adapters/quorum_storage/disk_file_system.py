@@ -1,0 +1,126 @@
+"""Mount the file system of a quorum disk so that the mount ends with the processes that use it (decision 0210).
+
+The mount has no mount point. Only a descriptor leads to it, which the database member inherits. The kernel unmounts the
+file system when the last copy of this descriptor is closed, however its processes end. No other program can keep the
+mount in use, and no other mount namespace gets a copy of it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import errno
+import os
+import subprocess
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters import file_systems
+from quorate.model.problems import Problem, error
+
+PROGRESS_FILE: Final = "quorate-progress"
+BLKID: Final = "/sbin/blkid"
+
+_LIBC: Final = ctypes.CDLL(None, use_errno=True)
+_FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # the numbers of these system calls on x86, ARM, POWER, s390 and RISC-V
+_CLOEXEC, _SET_STRING, _CREATE = 1, 1, 6
+_NOSUID_NODEV_NOEXEC_NOATIME: Final = 0x1E
+
+
+class DiskFileSystem:
+    """Implements `Medium` with the kernel's mounts, which need root. The progress is recorded in a file."""
+
+    def __init__(self, device: Path) -> None:
+        self._device = str(device)
+        self.descriptors: tuple[int, ...] = ()
+
+    def problems(self) -> tuple[Problem, ...]:
+        """Return problems if the device has no suitable file system, or is mounted on a folder. Raises OSError."""
+        found = []
+        if (kind := self._kind()) not in file_systems.CAN_BE_SHUT_DOWN:
+            has = kind or "no file system"
+            found.append(error("quorum_disk_without_file_system", where="storage", path=self._device, found=has))
+        if points := self._mount_points():
+            found.append(error("quorum_disk_in_use", where="storage", problem=f"{self._device} is mounted on {points}"))
+        return tuple(found)
+
+    def require_unused(self) -> None:
+        """Raise OSError if anything on this machine uses the device."""
+        if not file_systems.is_released(self._device):
+            points = self._mount_points()
+            use = f"is mounted on {points}; unmount it" if points else "is still in use, or is a path of multipath"
+            raise OSError(f"{self._device} {use}")
+
+    def attach(self) -> str:
+        """Mount the file system of an unused device, and return its folder. Raises OSError."""
+        self.require_unused()  # otherwise, the kernel would reuse the other mount, with everything that it has cached
+        kind = self._kind()
+        if kind not in file_systems.CAN_BE_SHUT_DOWN:
+            raise OSError(f"{self._device} has {kind or 'no file system'}, but needs ext4 or XFS")
+        self.descriptors = (_mount(self._device, kind),)
+        return str(self._root())
+
+    def detach(self, *, may_write: bool) -> None:
+        """Unmount the file system, if it is mounted. Without `may_write`, shut it down first."""
+        if not self.descriptors:
+            return
+        if not may_write:
+            with contextlib.suppress(OSError):  # after errors, XFS has shut itself down, and opens nothing
+                folder = os.open(self._root(), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+                try:
+                    file_systems.shut_down_at(folder)
+                finally:
+                    os.close(folder)
+        (mount,), self.descriptors = self.descriptors, ()
+        os.close(mount)
+
+    def read_progress(self) -> bytes:
+        """Return the record of the member's progress. The result is empty if there is no record. Raises OSError."""
+        path = self._root() / PROGRESS_FILE
+        return path.read_bytes() if path.exists() else b""
+
+    def write_progress(self, block: bytes) -> None:
+        """Replace the record of the member's progress, and flush it to the device. Raises OSError."""
+        (self._root() / "member").mkdir(mode=0o700, exist_ok=True)
+        descriptor = os.open(self._root() / PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        try:
+            os.pwrite(descriptor, block, 0)
+            os.fdatasync(descriptor)
+        finally:
+            os.close(descriptor)
+
+    def _root(self) -> Path:
+        if not self.descriptors:
+            raise OSError(errno.ESTALE, f"{self._device} is not mounted any more")
+        return Path(f"/proc/self/fd/{self.descriptors[0]}")
+
+    def _kind(self) -> str:
+        """Return the type of the file system that the device has now, or "" if it has none."""
+        file_systems.drop_cache(self._device)
+        words = (BLKID, "--probe", "--match-tag", "TYPE", "--output", "value", self._device)
+        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        if done.returncode and done.stderr:
+            raise OSError(done.stderr.strip())
+        return done.stdout.strip()
+
+    def _mount_points(self) -> str:
+        return ", ".join(str(mount.point) for mount in file_systems.mounts_of(file_systems.real_path(self._device)))
+
+
+def _mount(device: str, kind: str) -> int:
+    """Mount a file system without a mount point, and return the descriptor of the mount. Raises OSError."""
+
+    def call(*arguments: int | bytes | None) -> int:
+        result = int(_LIBC.syscall(*(ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)))
+        if result < 0:
+            number = ctypes.get_errno()
+            raise OSError(number, f"{device} cannot be mounted: {os.strerror(number)}")
+        return result
+
+    settings = call(_FSOPEN, kind.encode(), _CLOEXEC)
+    try:
+        call(_FSCONFIG, settings, _SET_STRING, b"source", os.fsencode(device), 0)
+        call(_FSCONFIG, settings, _CREATE, None, None, 0)
+        return call(_FSMOUNT, settings, _CLOEXEC, _NOSUID_NODEV_NOEXEC_NOATIME)
+    finally:
+        os.close(settings)

@@ -1,0 +1,142 @@
+"""Two real nodes with a quorum disk: a real file system, real reservations, and the commands of an administrator.
+
+The tests run in this order on one cluster.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from real_nodes.made_labs import namespaced, quorate, quorate_output, shown, voters_up
+from real_nodes.under_watch import until
+from servers.iscsi_target import Session
+from servers.scsi_driver import scsi_driver
+
+from quorate.adapters.file_systems import is_released
+from quorate.adapters.scsi.reservations import Reservations
+from quorate.lab import backends
+from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
+from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.shared_disks import SharedDisks, path
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+
+LIMIT_S = 90.0
+DISK = "quorum"
+
+
+class Cluster:
+    """The nodes 1 and 2, and their disk. `observer` is the path of another machine to the disk."""
+
+    def __init__(self, scenario: Scenario, observer: Session) -> None:
+        self.lab, self.observer = scenario.lab, observer
+        self.disks = SharedDisks(self.lab, (DISK,))
+        for number in (1, 2):
+            self.disks.attach(number)
+
+    def run(self, number: int, *words: str) -> str:
+        done = backends.run(self.lab.backend, self.lab.machine(number), words, limit_s=LIMIT_S, capture=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def holder(self, on: int = 1) -> int:
+        return int(shown(self.lab, "quorum", "show", on=on).get("holder", "").removeprefix("node") or 0)
+
+    def mounted_on(self) -> list[int]:
+        return [number for number in (1, 2) if not is_released(self.run(number, "readlink", path(DISK)))]
+
+    def process(self, number: int, pattern: str) -> int:
+        """Return the id that the only process with this command line has on its machine."""
+        return int(self.run(number, "pgrep", "--full", pattern))
+
+    def wait_for_all_votes(self) -> None:
+        until("all three vote", lambda: all(len(voters_up(self.lab, on)) == 3 for on in (1, 2)), LIMIT_S)
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv("PYTHONPATH", f"{SHARED_POINT}/scsi", prepend=os.pathsep)
+        with namespaced("q-disk", 2) as scenario, scsi_driver(scenario.lab.folder / SHARED_FOLDER / "scsi") as observer:
+            made = Cluster(scenario, observer)
+            for number in (1, 2):  # the driver did not exist when the nodes started
+                made.lab.power_off(number)
+            for number in (1, 2):
+                made.disks.detach(number)
+                made.lab.power_on(number, PROGRAM)
+                made.disks.attach(number)
+            until("both nodes vote", lambda: len(voters_up(made.lab)) == 2, LIMIT_S)
+            quorate_output(made.lab, 1, "quorum", "set", "node_and_disk_majority", "--device", path(DISK), "--wait")
+            made.wait_for_all_votes()
+            yield made
+
+
+def test_holder_keeps_the_disk_while_the_keys_are_replaced(cluster: Cluster) -> None:
+    holder = cluster.holder()
+    storage, member = (cluster.process(holder, name) for name in ("quorum.storage_process", "data-dir.*/proc/self/fd"))
+    quorate_output(cluster.lab, 1, "cluster", "replace-keys", "--wait")
+    cluster.wait_for_all_votes()
+    assert (cluster.holder(), cluster.mounted_on()) == (holder, [holder])
+    assert cluster.process(holder, "quorum.storage_process") == storage
+    assert cluster.process(holder, "data-dir.*/proc/self/fd") != member
+
+
+def test_killed_storage_process_leaves_no_mount(cluster: Cluster) -> None:
+    holder = cluster.holder()
+    cluster.run(holder, "kill", f"-{signal.SIGKILL}", str(cluster.process(holder, "quorum.storage_process")))
+    until("the disk is unmounted", lambda: holder not in cluster.mounted_on(), LIMIT_S)
+    until("one node has the disk again", lambda: cluster.mounted_on() == [cluster.holder()], LIMIT_S)
+    cluster.wait_for_all_votes()
+
+
+def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(cluster: Cluster) -> None:
+    holder = cluster.holder()
+    other = 3 - holder
+    cluster.disks.power_off(holder)
+    until("the other node has the disk", lambda: cluster.holder(on=other) == other, LIMIT_S)
+    quorate_output(cluster.lab, other, "group", "create", "written-while-away")
+    cluster.disks.power_off(other)
+    cluster.lab.power_on(holder, PROGRAM)
+    cluster.disks.attach(holder)
+    until(
+        "the change is there",
+        lambda: "written-while-away" in str(shown(cluster.lab, "group", "list", on=holder)),
+        LIMIT_S,
+    )
+    cluster.lab.power_on(other, PROGRAM)
+    cluster.disks.attach(other)
+    cluster.wait_for_all_votes()
+
+
+def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster, tmp_path: Path) -> None:
+    holder = cluster.holder()
+    for number in (3 - holder, holder):
+        cluster.disks.power_off(number)
+    script = 'mount -o loop "$1" "$2" && rm -r "$2"/member/* && umount "$2"'
+    subprocess.run(
+        ("unshare", "-m", "sh", "-c", script, "sh", cluster.lab.folder / f"{DISK}.disk", tmp_path), check=True
+    )
+    cluster.lab.power_on(holder, PROGRAM)
+    cluster.disks.attach(holder)
+
+    def status() -> str:
+        done = quorate(cluster.lab, holder, "cluster", "status")
+        return " ".join((done.stdout + done.stderr).split())
+
+    until("the status says so", lambda: "the data of the quorum resource are missing" in status(), LIMIT_S)
+    print(status())
+    cluster.lab.power_on(3 - holder, PROGRAM)
+    cluster.disks.attach(3 - holder)
+    until("the data are made again", lambda: "quorum resource are missing" not in status(), LIMIT_S)
+    cluster.wait_for_all_votes()
+
+
+def test_disk_that_the_cluster_no_longer_uses_has_no_mount_and_no_reservation(cluster: Cluster) -> None:
+    quorate_output(cluster.lab, 1, "quorum", "set", "node_majority", "--wait")
+    until("the reservation is gone", lambda: Reservations(cluster.observer).reservation().key == 0, LIMIT_S)
+    assert cluster.mounted_on() == []
