@@ -41,7 +41,7 @@ def devices(tmp_path: Path) -> Iterator[tuple[str, str]]:
     """One disk with a new file system, as two nodes see it."""
     image = tmp_path / "image"
     run("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0", image, "32M")
-    one, two = (run("losetup", "--find", "--show", image) for _ in range(2))
+    one, two = (run("losetup", "--find", "--show", "--sector-size", "4096", image) for _ in range(2))
     yield one, two
     run("losetup", "--detach", one, two)
 
@@ -205,7 +205,6 @@ async def test_blocks_that_a_waiting_node_has_read_are_not_used_by_its_mount(
 ) -> None:
     one, two = (Node(target, device) for device in devices)
     with Path(two.device).open("rb") as open_elsewhere:  # noqa: ASYNC230
-        run("blockdev", "--setbsz", "4096", two.device)
         open_elsewhere.read()
         control = await one.claim()
         save(control, "log", "new")

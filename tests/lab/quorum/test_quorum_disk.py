@@ -129,7 +129,6 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
         return " ".join((done.stdout + done.stderr).split())
 
     until("the status says so", lambda: "the data of the quorum resource are missing" in status(), LIMIT_S)
-    print(status())
     cluster.lab.power_on(3 - holder, PROGRAM)
     cluster.disks.attach(3 - holder)
     until("the data are made again", lambda: "quorum resource are missing" not in status(), LIMIT_S)
