@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import datetime as dt
 import gzip
 import os
 import select
@@ -16,12 +17,14 @@ from pathlib import Path
 
 import pytest
 
+from quorate.adapters import pki
 from quorate.adapters.profiles import Profile, load_profiles, profile_folder, save_profile
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, NotNow, OutcomeUnknown, open_cluster
-from quorate.client.endpoints import find_endpoints
+from quorate.client.endpoints import find_endpoints, no_connection
 from quorate.client.first_request import FIRST_ANSWER_BYTES, post_once
 from quorate.client.known_servers import KnownServers
+from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
@@ -39,6 +42,16 @@ def profile(cluster: str, *endpoints: str) -> Profile:
     made = Profile(cluster=cluster, endpoints=endpoints, certificate="c", key="k", authority="a", servers=())
     save_profile(made)
     return made
+
+
+def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> None:
+    def code(valid_for_s: int) -> str:
+        expires_s = int(dt.datetime.now(dt.UTC).timestamp()) + valid_for_s
+        signed = pki.sign_user(pki.make_authority("a"), pki.make_request(pki.make_key(), "ann"), "ann", expires_s)
+        save_profile(replace(profile("alpha", "https://10.0.0.1:7400"), certificate=signed.decode()))
+        return no_connection("the connection was closed", find_endpoints()).code
+
+    assert (code(-60), code(3600)) == ("profile_not_valid_now", "no_connection")
 
 
 def words(given: str = "") -> list[str]:

@@ -41,7 +41,7 @@ def devices(tmp_path: Path) -> Iterator[tuple[str, str]]:
     """One disk with a new file system, as two nodes see it."""
     image = tmp_path / "image"
     run("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0", image, "32M")
-    one, two = (run("losetup", "--find", "--show", "--sector-size", "4096", image) for _ in range(2))
+    one, two = (run("losetup", "--find", "--show", image) for _ in range(2))
     yield one, two
     run("losetup", "--detach", one, two)
 
@@ -200,12 +200,14 @@ async def test_slow_mount_succeeds_and_the_claim_is_renewed_meanwhile(target: Ta
     await control.give_up()
 
 
-async def test_blocks_that_a_waiting_node_has_read_are_not_used_by_its_mount(
+async def test_blocks_that_a_waiting_node_has_read_earlier_are_not_used(
     target: Target, devices: tuple[str, str]
 ) -> None:
     one, two = (Node(target, device) for device in devices)
+    run("wipefs", "--all", one.device)
     with Path(two.device).open("rb") as open_elsewhere:  # noqa: ASYNC230
         open_elsewhere.read()
+        run("mkfs.ext4", "-q", one.device)
         control = await one.claim()
         save(control, "log", "new")
         await control.give_up()

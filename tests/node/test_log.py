@@ -11,7 +11,7 @@ import pytest
 from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
 from quorate.model.resources.properties import check_value
 from quorate.node.hardening import log as sentinel_log
-from quorate.node.log import LEVELS, LIBRARY_PERIOD_S, MAX_LIBRARY_LINES, LibraryLog, ServiceLog
+from quorate.node.log import LEVELS, LIBRARY_PERIOD_S, MAX_LIBRARY_LINES, RETRY_PERIOD_S, LibraryLog, ServiceLog
 
 
 def lines(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
@@ -32,6 +32,20 @@ def test_lines_below_the_log_level_are_not_written(capsys: pytest.CaptureFixture
     log.set_level(level, 0)
     write_each(log)
     assert "".join(str(line["event"]) for line in lines(capsys)) == "abcde"[LEVELS.index(level) :]
+
+
+def test_same_reason_for_a_retry_is_logged_once_a_minute(capsys: pytest.CaptureFixture[str]) -> None:
+    clock = [0.0]
+    log = ServiceLog(lambda: clock[0])
+    for clock[0], detail in (
+        (0.0, "slow"),
+        (0.5, "slow"),
+        (1.0, "gone"),
+        (1.5, "gone"),
+        (1.0 + RETRY_PERIOD_S, "gone"),
+    ):
+        log.retry("votes", detail=detail)
+    assert [line["detail"] for line in lines(capsys)] == ["slow", "gone", "gone"]
 
 
 def write_each(log: ServiceLog) -> None:

@@ -55,6 +55,32 @@ def test_installed_package_has_manuals_and_completion(lab: Lab) -> None:
     assert execute(lab, 1, f". /usr/share/bash-completion/completions/quorate; {words}") == "drain\n"
 
 
+def test_package_tells_needrestart_to_leave_the_node_and_the_witness_alone(lab: Lab) -> None:
+    """needrestart evaluates the file as Perl, after it has made its own list."""
+    script = (
+        'our %nrconf = (override_rc => {qr(^dbus) => 0}); do "/etc/needrestart/conf.d/quorate.conf"; '
+        'for my $unit (@ARGV) { print "$unit " if grep { $unit =~ $_ && !$nrconf{override_rc}{$_} } '
+        "keys %{$nrconf{override_rc}} }"
+    )
+    units = "dbus.service quorate.service quorate-witness.service"
+    assert execute(lab, 1, f"perl -e '{script}' {units} nginx.service") == f"{units} "
+
+
+def test_node_stops_before_the_services_that_its_disks_need(lab: Lab) -> None:
+    """A reboot stops all units in one transaction. Each stand-in notes if the node still runs when it is stopped."""
+    units = "open-iscsi iscsid multipathd blk-availability libvirtd"
+    unit = "[Service]\nRemainAfterExit=yes\nExecStop=sh -c 'systemctl is-active quorate >>/run/order; :'"
+    for name in units.split():
+        execute(lab, 1, f'echo "{unit}" >/run/systemd/system/{name}.service')
+    execute(lab, 1, f"systemctl daemon-reload && systemctl start {units} && systemctl is-active quorate")
+    execute(lab, 1, f"systemctl stop {units} quorate")
+    assert execute(lab, 1, "cat /run/order").split() == ["inactive"] * 5
+    assert "remote-fs.target" in execute(lab, 1, "systemctl show --property After quorate")
+    execute(lab, 1, "systemctl start quorate")
+    until("the group is online", lambda: "online" in execute(lab, 1, "quorate group show app || true"), LIMIT_S)
+    until("the program runs", lambda: execute(lab, 1, f"{SLEEPER} || true") != "", LIMIT_S)
+
+
 def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: Lab, packages: dict[str, Path]) -> None:
     before = processes(lab)
     assert set(before.values()) == {FORMER}

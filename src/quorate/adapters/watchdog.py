@@ -27,6 +27,8 @@ SUPPORT_BYTES: Final = 40
 """Size of the kernel's struct watchdog_info in bytes: options, firmware version, 32 bytes of identity."""
 MAGIC_CLOSE: Final = 0x0100
 SET_TIMEOUT_KNOWN: Final = 0x0080
+FIRST_WATCHDOG: Final = os.makedev(10, 130)
+"""The number of /dev/watchdog. It is a second device for watchdog0, and the kernel describes only watchdog0."""
 
 
 class WatchdogRefused(Exception):
@@ -52,13 +54,20 @@ class Watchdog(Protocol):
 class DeviceWatchdog:
     """A watchdog that is a character device, such as /dev/watchdog0."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, sysfs: Path = Path("/sys")) -> None:
         self._path = path
+        self._sysfs = sysfs
         self._device = -1
 
     def arm(self, timeout_s: int) -> float:
         """Open the device, set its time-out and read the time-out back. Raises WatchdogRefused, OSError."""
-        nowayout = Path("/sys/class/watchdog") / self._path.name / "nowayout"
+        number = self._path.stat().st_rdev  # the path can be a link, or have any name
+        description = (
+            "class/watchdog/watchdog0"
+            if number == FIRST_WATCHDOG
+            else f"dev/char/{os.major(number)}:{os.minor(number)}"
+        )
+        nowayout = self._sysfs / description / "nowayout"
         if nowayout.exists() and nowayout.read_text().strip() == "1":
             raise WatchdogRefused(
                 f"watchdog {self._path} cannot be disarmed (nowayout): a normal stop would reset this machine"

@@ -6,7 +6,10 @@ service, a saved profile.
 
 from __future__ import annotations
 
+import base64
+import contextlib
 import os
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
@@ -16,6 +19,7 @@ from quorate.adapters.profiles import PROFILE_ENVIRONMENT, Profile, load_profile
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
+from quorate.wire.certificate import TIME_FORMAT, period_of_validity
 
 ENDPOINT_ENVIRONMENT: Final = "QUORATE_ENDPOINT"
 DEFAULT_PORT: Final = 7400
@@ -137,5 +141,10 @@ def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Pro
     """
     if unknown:
         return error("server_key_unknown", where="endpoint", endpoint=unknown)
+    if profile := next((endpoint.profile for endpoint in endpoints if endpoint.profile is not None), None):
+        with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is damaged
+            begin, end = period_of_validity(base64.b64decode(profile.certificate.split("-----")[2]))
+            if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
+                return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     tried = ", ".join(endpoint.words for endpoint in endpoints)
     return error("no_connection", where="endpoint", endpoints=tried, problem=why)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import socket
 import ssl
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -23,6 +24,7 @@ from quorate.model.base import Value
 from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentAnswer, EnrolmentRequest
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
+from quorate.wire.certificate import TIME_FORMAT, period_of_validity
 from quorate.wire.join_token import JoinToken
 
 V = TypeVar("V", bound=Value)
@@ -42,6 +44,14 @@ def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
 def enrol_witness(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
     """Ask the cluster of the token to let this machine join as its witness host. Raise Refused or CallFailed."""
     return _ask(token, "/v1/witness-join", request, WitnessAnswer)
+
+
+class _NotValidNow(OSError):
+    """Raised if the certificates of a node fit the token, but not the clock of this machine."""
+
+    def __init__(self, now: str, begin: str, end: str) -> None:
+        super().__init__(f"its certificate is valid from {begin} to {end}")
+        self.problem = error("clock_outside_certificate", where="clock", now=now, begin=begin, end=end)
 
 
 def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V:
@@ -70,6 +80,9 @@ def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V
             why.append(f"{host}:{port}: {problem}")
         except OutcomeUnknown as problem:
             raise OutcomeUnknown([error("join_answer_lost", host=host)]) from problem
+    for one in found:
+        if isinstance(one, _NotValidNow):
+            raise Refused([one.problem])
     raise NoConnection([error("no_node_answers", problems="; ".join(why))])
 
 
@@ -98,8 +111,20 @@ def _pinned_authority(host: str, port: int, fingerprint: bytes) -> str:
         chain = _server_chain(tls)
     for certificate in chain:
         if hashlib.sha256(certificate).digest() == fingerprint:
+            _require_valid_now((chain[0], certificate))
             return ssl.DER_cert_to_PEM_cert(certificate)
     raise _UnknownAuthority("its certificate does not match the token")
+
+
+def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
+    """Raise _NotValidNow if TLS would refuse these certificates because of the clock of this machine."""
+    try:
+        begins, ends = zip(*map(period_of_validity, certificates), strict=True)
+    except ValueError as problem:
+        raise OSError(f"its certificate cannot be read: {problem}") from problem
+    now = time.strftime(TIME_FORMAT, time.gmtime())
+    if not max(begins) <= now <= min(ends):
+        raise _NotValidNow(now, max(begins), min(ends))
 
 
 def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:

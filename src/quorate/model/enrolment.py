@@ -34,6 +34,8 @@ class EnrolmentRequest(Value, frozen=True, kw_only=True):
     heartbeat_port: int = 7401
     client_port: int = 7402
     peer_port: int = 7403
+    time_s: float = 0.0
+    """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
 
 class Credentials(Value, frozen=True, kw_only=True):

@@ -88,8 +88,8 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     """The wall time in seconds at which the node went up or down, by the clock of the node that wrote it. People see
     this time, but no decision uses it. 0.0 means unknown."""
     stopped_at_s: float = 0.0
-    """When the former incarnation of the node lost its right to run resources. The wall time in seconds, which only
-    people see. 0.0 means unknown."""
+    """When the former incarnation of the node lost its right to run resources. The wall time in seconds, on the same
+    clock as `at_s`. Only people see it. 0.0 means unknown."""
 
 
 class NodeFailures(Value, frozen=True, kw_only=True):

@@ -34,13 +34,17 @@ NORMAL: Final = 3
 MAX_LIBRARY_LINES: Final = 10
 """How many log lines one place in the code of a library may cause within `LIBRARY_PERIOD_S`."""
 LIBRARY_PERIOD_S: Final = 60.0
+RETRY_PERIOD_S: Final = 60.0
 
 
 class ServiceLog:
     """Writes the log of the service process."""
 
-    def __init__(self) -> None:
+    def __init__(self, now_s: Callable[[], float] = boot_time_s) -> None:
+        self._now_s = now_s
         self._min_level = LEVELS.index("info")
+        self._retries: dict[str, tuple[str, float]] = {}
+        """For each event: the last reason for a retry that was logged, and when."""
 
     def set_level(self, own: str, of_cluster: int = NORMAL) -> None:
         """From now on, log only events of a certain level and of more severe levels.
@@ -62,6 +66,14 @@ class ServiceLog:
     def info(self, event: str, **fields: object) -> None:
         """Log a normal event."""
         self._write("info", event, fields)
+
+    def retry(self, event: str, *, detail: str) -> None:
+        """Log why a task tries something again. The same reason is logged only once in `RETRY_PERIOD_S`."""
+        now_s = self._now_s()
+        former, logged_s = self._retries.get(event, ("", 0.0))
+        if detail != former or now_s >= logged_s + RETRY_PERIOD_S:
+            self._retries[event] = detail, now_s
+            self.info(event, detail=detail)
 
     def warning(self, event: str, **fields: object) -> None:
         """Log an event that somebody should look at."""

@@ -10,6 +10,9 @@ import hashlib
 import ipaddress
 from typing import Final
 
+TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
+"""The format of times in UTC for people. A later time is a greater text."""
+
 _SEQUENCE: Final = 0x30
 _VERSION: Final = 0xA0
 _VALIDITY, _PUBLIC_KEY = 3, 5
@@ -36,6 +39,15 @@ def start_of_validity(certificate: bytes) -> str:
     """Return from when a certificate is valid, as YYYYMMDDhhmmssZ. Raises ValueError like `end_of_validity`."""
     _, _, begin, _ = _field(certificate, _VALIDITY)
     return _time(certificate, begin)
+
+
+def period_of_validity(certificate: bytes) -> tuple[str, str]:
+    """Return when a certificate begins and ends, in `TIME_FORMAT`. Raises ValueError like `end_of_validity`."""
+    begin, end = (
+        f"{at[:4]}-{at[4:6]}-{at[6:8]}T{at[8:10]}:{at[10:12]}:{at[12:]}"
+        for at in (start_of_validity(certificate), end_of_validity(certificate))
+    )
+    return begin, end
 
 
 def _time(certificate: bytes, at: int) -> str:

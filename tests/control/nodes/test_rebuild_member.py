@@ -17,7 +17,7 @@ from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.store_member import FullDisk, MemberFact
 from quorate.model.topology import PathsFact
 from quorate.schema.nodes import RebuildRequest
 
@@ -92,6 +92,12 @@ async def test_status_warns_about_a_slow_disk_and_still_counts_the_vote_of_its_n
     assert "node2 is slow" in reported.what
     assert "250 ms" in reported.what
     assert cluster_status(world).store.further_losses == 1
+
+
+async def test_status_names_a_nearly_full_disk_also_if_the_member_has_failed(world: NodeInMemory) -> None:
+    await report_member(world, 2, fails=True, full_disks=(FullDisk(folder="/var/lib/quorate", percent=97),))
+    (reported,) = [problem for problem in cluster_status(world).problems if problem.code == "disk_nearly_full"]
+    assert reported.what == "the disk of /var/lib/quorate on node2 has used 97 % of its space"
 
 
 async def test_failing_member_can_be_rebuilt_if_the_other_members_have_the_data(world: NodeInMemory) -> None:

@@ -66,6 +66,11 @@ def test_watchdog_proves_nothing_for_other_proof_levels_or_another_incarnation(l
     assert resets.step(cluster.view, 99.0) == (((), ()), None)
 
 
+def test_node_that_is_down_is_not_reported_as_one_without_a_watchdog() -> None:
+    assert 3 not in nodes_without_automatic_proof(lost().view, "g")
+    assert 3 in nodes_without_automatic_proof(lost(life="3.former").view, "g")
+
+
 def test_armed_watchdog_can_give_the_proof_watchdog_but_not_fenced() -> None:
     cluster = Cluster()
     cluster.group(required_proof="watchdog")

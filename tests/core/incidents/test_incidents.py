@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import pytest
 from in_memory.small_views import Cluster
+from in_memory.task_context import REPORT
 
 from quorate.core.authority.authority_view import Known
+from quorate.core.authority.step_context import StepContext
+from quorate.core.authority.timings import PROFILES
 from quorate.core.incidents.open_incident import EACH_GROUP_UP_TO
 from quorate.core.incidents.recorder import MAX_OPEN_S, IncidentRecorder
 from quorate.core.incidents.timeline import STAYS_S
 from quorate.model import keys
 from quorate.model.incident import Incident, incident_sort_key
-from quorate.model.membership import MemberRecord, SuspicionRecord
+from quorate.model.membership import JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.resources.workload import GroupFact, Move, Reason, ResourceFact
 
@@ -97,6 +101,25 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
     ]
     assert incident.began_s == WALL_S + 9.5
     assert not seen.book.under_way
+
+
+@pytest.mark.parametrize("wrong_s", [-300.0, 0.0, 300.0])
+@pytest.mark.parametrize("asked", [False, True])
+def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wrong_s: float, asked: bool) -> None:
+    """Node 2 lost its lease 2 s ago. It has written that into its member record, or into its request to join."""
+    seen, timings = Watched(), PROFILES["default"]
+    at_s, stopped_at_s = WALL_S + 10.0 + wrong_s, WALL_S + 8.0 + wrong_s
+    if asked:
+        seen.cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.b", at_s=at_s, stopped_at_s=stopped_at_s))
+        context = StepContext(1, timings, 10.0, seen.cluster.view.authority, REPORT, "1.a", False)
+        at_s = context.wall_s = WALL_S + 10.0
+        stopped_at_s = context.stop_time(2)
+    down = MemberRecord(node=2, state="down", incarnation="2.a", proof="ended", at_s=at_s, stopped_at_s=stopped_at_s)
+    seen.cluster.put(keys.member(2), down)
+    seen.see(10.0, [keys.member(2)])
+    seen.decided("g", 10.5)
+    seen.said("g", 11.0)
+    assert 3000 <= seen.one().duration_ms <= 3000 + (1000 * timings.takeover_bound_s + 1 if asked else 0)
 
 
 def test_same_incident_has_the_same_id_for_every_observer() -> None:

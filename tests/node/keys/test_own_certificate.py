@@ -19,7 +19,13 @@ from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.node.config.identity import load_identity, load_replica, save_replica
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_renewal import RENEW_DAYS, CertificateRenewalTask, expires_at, renewal_reason
+from quorate.node.keys.certificate_renewal import (
+    RENEW_DAYS,
+    CertificateRenewalTask,
+    clock_problem,
+    expires_at,
+    renewal_reason,
+)
 from quorate.node.keys.own_certificate import renew_certificate
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.wire.certificate import is_valid_for
@@ -55,6 +61,14 @@ def test_certificate_is_renewed_before_it_expires(file_paths: FilePaths) -> None
     assert not renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=RENEW_DAYS + 1))
     assert renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=10)) == "it expires in 10 days"
     assert renewal_reason(certificate, ["10.77.1.1"], last + dt.timedelta(days=10)) == "it has expired"
+
+
+def test_clock_that_shows_a_time_before_the_certificate_is_named(file_paths: FilePaths) -> None:
+    certificate = file_paths.pki / key_names.NODE
+    assert clock_problem(certificate, "node1", dt.datetime.now(dt.UTC)) is None
+    problem = clock_problem(certificate, "node1", dt.datetime(2000, 1, 1, tzinfo=dt.UTC))
+    assert problem is not None
+    assert problem.what.startswith("the clock of node1 shows 2000-01-01T00:00:00Z, but its certificate is valid only")
 
 
 async def test_node_renews_its_certificate_by_itself_or_says_why_it_cannot(

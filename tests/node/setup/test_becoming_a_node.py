@@ -6,6 +6,7 @@ import asyncio
 import errno
 import ssl
 import stat
+import time
 import uuid
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
@@ -266,6 +267,7 @@ class Door:
 @pytest.fixture
 async def door(tmp_path: Path) -> AsyncIterator[Door]:
     async with faces_world(tmp_path / "door") as world:
+        world.now_s = time.time()  # noqa: TID251 - a machine cannot join if its clock differs
         server = ApiServer()
         await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(tmp_path / "door").pki))
         yield Door(world, server, tmp_path)
@@ -377,6 +379,28 @@ async def test_machine_asks_nobody_to_join_if_one_node_has_another_certificate_a
             await door.join(joining(encode_token(replace(token, endpoints=endpoints))))
         await server.stop()
     assert [problem.code for problem in caught.value.problems] == ["token_outdated"]
+    assert sorted(door.world.view.nodes) == [1, 2, 3]
+
+
+@pytest.mark.parametrize(
+    ("days", "code"),
+    [(-30, "clock_outside_certificate"), (30 * 365, "clock_outside_certificate"), (30, "clock_differs")],
+)
+async def test_machine_with_a_wrong_clock_is_told_so(
+    door: Door, monkeypatch: pytest.MonkeyPatch, days: int, code: str
+) -> None:
+    word, wrong_s, gmtime = await door.token(), door.world.now_s + days * 86_400, time.gmtime
+    monkeypatch.setattr(time, "gmtime", lambda at_s=wrong_s: gmtime(at_s))
+
+    def with_wrong_clock(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+        assert request.time_s
+        return enrol(token, changed(request, time_s=wrong_s))
+
+    with pytest.raises(Refused) as caught:
+        await door.join(joining(word), with_wrong_clock)
+    (problem,) = caught.value.problems
+    assert problem.code == code
+    assert f"the clock of this machine shows {time.strftime('%Y-%m-%d', gmtime(wrong_s))}" in problem.what
     assert sorted(door.world.view.nodes) == [1, 2, 3]
 
 

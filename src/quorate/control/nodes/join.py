@@ -15,6 +15,7 @@ from typing import Final, Literal
 from quorate.control.cluster.replace_keys import newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems, name_taken
+from quorate.control.execution.read_context import utc_text
 from quorate.control.nodes.join_networks import network_problems, new_networks
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import step_to_install
@@ -29,6 +30,10 @@ from quorate.model.versions import Software
 from quorate.wire.join_token import SECRET_BYTES, secret_hash
 
 MAX_NODES: Final = 64
+CLOCK_DIFFERENCE_LIMIT_S: Final = 23 * 3600
+"""A new certificate is valid from 24 hours before it was signed. With a larger difference, a node refuses it."""
+LATEST_TIME_S: Final = 2e11
+"""Python cannot show a time after the year 9999."""
 LARGEST_PORT: Final = 65_535
 
 
@@ -67,8 +72,7 @@ def enrol(
             raise Refused([error("token_of_removed_node", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
     problems = joining_problems(view, cluster.record, request, change_context.at_s)
-    if record.expires_s < change_context.at_s:
-        problems.append(error("token_expired", where="token"))
+    problems += time_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if problems:
@@ -97,6 +101,17 @@ def enrol(
             writes=(*change.writes, put(key, network), Put(name_key, network.id.encode())),
         )
     return change
+
+
+def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
+    """Return problems if the token has expired at `at_s`, or if the machine's clock shows a very different time."""
+    problems = []
+    if token.expires_s < at_s:
+        problems.append(error("token_expired", where="token", at=utc_text(token.expires_s), now=utc_text(at_s)))
+    if machine_s and not abs(machine_s - at_s) <= CLOCK_DIFFERENCE_LIMIT_S:
+        now = utc_text(machine_s) if 0 < machine_s < LATEST_TIME_S else "an impossible time"
+        problems.append(error("clock_differs", where="clock", now=now, cluster=utc_text(at_s)))
+    return problems
 
 
 def joining_problems(view: ClusterView, cluster: ClusterSpec, request: EnrolmentRequest, at_s: float) -> list[Problem]:

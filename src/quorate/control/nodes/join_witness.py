@@ -10,7 +10,7 @@ import ipaddress
 from quorate.control.cluster.replace_keys import newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
-from quorate.control.nodes.join import check_token
+from quorate.control.nodes.join import check_token, time_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
@@ -60,8 +60,7 @@ def enrol_witness(
             raise Refused([error("token_of_former_witness", where="token")])
         return no_change(answer)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)
-    if record.expires_s < change_context.at_s:
-        problems.append(error("token_expired", where="token"))
+    problems += time_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if request.release != RELEASE:

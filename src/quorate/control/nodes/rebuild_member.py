@@ -99,7 +99,7 @@ def failing_problem(name: str, fact: MemberFact) -> Problem:
 
 
 def member_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each member of the database that fails, is being created again, or has a slow disk."""
+    """Return a problem for each member of the database that fails, is being created again, or has a bad disk."""
     found = []
     for node, known in sorted(view.nodes.items()):
         name, fact = known.record.name, view.store_member_fact(node)
@@ -112,4 +112,17 @@ def member_problems(view: ClusterView) -> list[Problem]:
             found.append(error("store_members_disagree", where=where, node=name, difference=fact.data_difference))
         elif fact is not None and fact.slow_ms:
             found.append(warning("store_disk_slow", where=where, node=name, ms=fact.slow_ms))
+        for disk in fact.full_disks if fact is not None else ():
+            what, option = ("inodes", "-i") if disk.of_inodes else ("space", "-h")
+            found.append(
+                warning(
+                    "disk_nearly_full",
+                    where=f"{where}.{disk.folder}",
+                    node=name,
+                    folder=disk.folder,
+                    percent=disk.percent,
+                    what=what,
+                    option=option,
+                )
+            )
     return found

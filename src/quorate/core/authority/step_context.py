@@ -150,10 +150,14 @@ class StepContext(MutableState):
     def stop_time(self, node: int) -> float:
         """Return when `node` lost its right to run resources, as its join request says. Return 0.0 if it has none.
 
-        The result is a wall time in seconds, which is only written for people.
+        The result is a wall time in seconds on the clock of this node, which is only written for people.
         """
         asked = self.view.joins.get(node)
-        return asked.record.stopped_at_s if asked is not None else 0.0
+        if asked is None or not asked.record.stopped_at_s:
+            return 0.0
+        # The request has the times of another clock, which may be wrong. That must not make a takeover look long.
+        waited_s = min(max(0.0, self.wall_s - asked.record.at_s), self.timings.takeover_bound_s)
+        return self.wall_s - waited_s - (asked.record.at_s - asked.record.stopped_at_s)
 
     def own_guard(self) -> tuple[Guard, ...]:
         """Return the guard that makes a write void if this node's member record changes.

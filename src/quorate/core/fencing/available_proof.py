@@ -23,7 +23,7 @@ def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool
     # A fence device gives the strongest proof, but it does not work without its password.
     if any(not any(lacks_secrets(device) for device in level) for level in levels_of(view, node)):
         return True
-    member = view.authority.up().get(node)
+    member = view.authority.members.get(node)  # a node that is down is judged by its last incarnation
     armed_s = timeout_of(view, node, member.record.incarnation) if member is not None else 0.0
     return level == "watchdog" and armed_s > 0.0
 

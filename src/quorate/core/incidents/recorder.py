@@ -84,7 +84,7 @@ class IncidentRecorder:
             self._given_up = _failed_before(view)
             return
         for node in sorted(nodes):
-            self._check_member(view, node, now_s, wall_s)
+            self._check_member(view, node, now_s)
         self._note_coordinator(view, now_s)
         for group in sorted(groups):
             self._check_group(view, group, now_s)
@@ -118,7 +118,7 @@ class IncidentRecorder:
 
     # ---------------------------------------------------------------- nodes
 
-    def _check_member(self, view: ClusterView, node: int, now_s: float, wall_s: float) -> None:
+    def _check_member(self, view: ClusterView, node: int, now_s: float) -> None:
         known, before = view.authority.members.get(node), self._members.get(node)
         if known is None:
             self._members.pop(node, None)
@@ -138,7 +138,8 @@ class IncidentRecorder:
             return
         proof = record.proof if record.state == "down" else "replaced"
         if proof != "released" and not view.node_intent(node).stopping:
-            stopped_for_s = max(0.0, wall_s - record.stopped_at_s) if record.stopped_at_s else 0.0
+            # Both times are from the clock of the node that wrote the record. The clock of this node may differ.
+            stopped_for_s = max(0.0, record.at_s - record.stopped_at_s) if record.stopped_at_s else 0.0
             self._open_for_lost_node(view, before, proof, self._free_id(known.revision), now_s, now_s - stopped_for_s)
 
     def _open_for_lost_node(

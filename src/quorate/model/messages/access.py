@@ -147,7 +147,7 @@ PROBLEMS: Final[Messages] = {
         remedy="create a new token on a node of the cluster: quorate token create",
     ),
     "token_expired": Message(
-        "this token has expired",
+        "this token has expired: it was valid until {at}, and the clock of the cluster shows {now}",
         cause="A token is valid for a limited time, because everybody who knows it can add a machine to the cluster.",
         remedy=_JOIN_AGAIN,
     ),

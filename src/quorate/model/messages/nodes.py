@@ -273,6 +273,12 @@ PROBLEMS: Final[Messages] = {
         cause="The cluster database does not accept changes now, and the node stops anyway.",
         remedy="the groups of the node cannot move to other nodes now, so they are taken offline",
     ),
+    "disk_nearly_full": Message(
+        "the disk of {folder} on {node!n} has used {percent} % of its {what}",
+        cause="The node keeps its database, its keys and its logs there. With a full disk, the node loses its vote, "
+        "and resources may fail to start.",
+        remedy="delete files that you do not need on {node!n}, or enlarge the disk. To check: df {option} {folder}",
+    ),
     "store_disk_slow": Message(
         "the disk of {node!n} is slow: the cluster database needs {ms} ms for a write",
         cause="The database confirms a change when a majority has written it to disk.",

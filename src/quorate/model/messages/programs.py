@@ -38,6 +38,13 @@ PROBLEMS: Final[Messages] = {
         remedy="install etcd {accepted}, or set the path of another binary (QUORATE_ETCD, or etcd in node.toml); "
         "nothing was changed",
     ),
+    "clock_before_certificate": Message(
+        "the clock of {node!n} shows {now}, but its certificate is valid only from {begin}",
+        cause="The node cannot connect to the database. Its clock is behind, or it was ahead when the certificate was "
+        "made.",
+        remedy="set the clock on {node!n}: timedatectl set-ntp true. If the clock is right, run there: quorate node "
+        "renew-certificate",
+    ),
     "new_certificate_needed": Message(
         "{node!n} needs a new certificate: {problem}",
         cause="The certificate expires soon, or is not valid for a new address of the node. The node could not "

@@ -6,6 +6,8 @@ from typing import Final
 
 from quorate.model.messages.message import Message, Messages
 
+_SET_CLOCK: Final = "set the clock that is wrong, for example with: timedatectl set-ntp true. Then try again"
+
 PROBLEMS: Final[Messages] = {
     "answer_lost": Message(
         "{receiver} received the request, but its answer was lost: {problem}",
@@ -175,6 +177,22 @@ PROBLEMS: Final[Messages] = {
         cause="A command uses the service of this machine, or a saved profile with the address of a cluster.",
         remedy="start the node (systemctl start quorate), make this machine a node (quorate cluster create, or "
         "quorate node join), or give the address of a node: --endpoint https://ADDRESS:7400",
+    ),
+    "clock_outside_certificate": Message(
+        "the clock of this machine shows {now}, but the certificates of the cluster are valid from {begin} to {end}",
+        cause="A node has answered. This machine cannot trust its certificate, because one of the two clocks is wrong.",
+        remedy=_SET_CLOCK,
+    ),
+    "clock_differs": Message(
+        "the clock of this machine shows {now}, but the clock of the cluster shows {cluster}",
+        cause="Nodes sign certificates, and check those of other nodes. That fails if their clocks differ by a day.",
+        remedy=_SET_CLOCK,
+    ),
+    "profile_not_valid_now": Message(
+        "your certificate is valid from {begin} to {end}, but the clock of this machine shows {now}",
+        cause="A node closes the connection if the certificate of the client has expired, or is not valid yet.",
+        remedy="if this clock is wrong, set it, and check that a node runs. Otherwise, an administrator can issue a "
+        "new certificate: quorate user certificate NAME --role ROLE",
     ),
     "no_connection": Message(
         "no answer from {endpoints}: {problem}",

@@ -206,8 +206,10 @@ PROBLEMS: Final[Messages] = {
     ),
     "witness_store_denied": Message(
         "the object store denies access to this node: {problem}",
-        cause="The credentials are wrong, lack a right, or are missing on a machine that has no cloud role.",
-        remedy="use credentials in light-witness.toml on this node that can read, write, list and delete objects there",
+        cause="The credentials are wrong, lack a right, or are missing on a machine that has no cloud role. Object "
+        "stores also refuse a machine whose clock is wrong by 15 minutes.",
+        remedy="use credentials in light-witness.toml on this node that can read, write, list and delete objects "
+        "there, and check the clock of this node",
     ),
     "witness_store_unfit": Message(
         "the object store does not reliably refuse a second writer. The store failed this test: {test}",

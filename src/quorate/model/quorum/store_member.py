@@ -14,6 +14,16 @@ DiskAge = Literal["", "older", "ahead"]
 changes that the database lacks."""
 
 
+class FullDisk(Value, frozen=True, kw_only=True):
+    """A file system that a node needs, and that is nearly full."""
+
+    folder: str
+    """A folder of the node on this file system."""
+    percent: int
+    of_inodes: bool = False
+    """True if `percent` counts the inodes, and not the space."""
+
+
 class MemberFact(Value, frozen=True, kw_only=True):
     """The state of a node's member, as this node sees it in its present incarnation."""
 
@@ -34,3 +44,5 @@ class MemberFact(Value, frozen=True, kw_only=True):
     which is right."""
     slow_ms: int = 0
     """How long the disk takes to make a write durable, if that is too long. 0 means that the disk is fast enough."""
+    full_disks: tuple[FullDisk, ...] = ()
+    """The nearly full disks of the node. A node without a member reports them, too."""

@@ -20,6 +20,8 @@ class WitnessRequest(Value, frozen=True, kw_only=True):
     peer_port: int
     certificate_request: str
     release: int = 1
+    time_s: float = 0.0
+    """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
 
 class WitnessedNode(Value, frozen=True, kw_only=True):

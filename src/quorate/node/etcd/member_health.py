@@ -24,7 +24,7 @@ from quorate.core.quorum.member_age import LogAhead, OlderLog
 from quorate.core.quorum.member_health import MemberHealth, compare_data, durations, line_with_cause, port_words
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.quorum.store_member import DiskAge, MemberFact
+from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberFact
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_age import MemberAge
@@ -57,6 +57,8 @@ class MemberHealthTask:
         trust_changed: Callable[[], None],
         has_read_more: Callable[[], bool],
         now: Callable[[], float] = boot_time_s,
+        *,
+        full_disks: Callable[[], tuple[FullDisk, ...]] = tuple,
     ) -> None:
         """Prepare the checks of the member.
 
@@ -71,6 +73,7 @@ class MemberHealthTask:
         self._age = age
         self._has_read_more = has_read_more
         self._ports = ports
+        self._full_disks = full_disks
         self._now = now
         self._health = MemberHealth()
         self._measure_at = 0.0
@@ -211,10 +214,11 @@ class MemberHealthTask:
             age=self._disk_age() if fails else "",
             data_difference="" if fails else self._disagrees,
             slow_ms=0 if fails else self._health.slow_ms,
+            full_disks=self._full_disks(),
         )
         if known is not None and known.record == fact:
             return
-        if known is None and not (fact.fails or fact.slow_ms or fact.data_difference):
+        if known is None and not (fact.fails or fact.slow_ms or fact.data_difference or fact.full_disks):
             return  # there is nothing to report, and no former report to correct
         key = keys.fact(self._node, "store")
         guards: list[Guard] = [

@@ -73,7 +73,7 @@ class VoterTask:
                 self.waiting = ""
                 checked, checked_at = known, loop.time()
             except (EtcdError, StoreError) as problem:
-                log.info("votes", detail=f"the votes cannot be changed yet: {problem}")
+                log.retry("votes", detail=f"the votes cannot be changed yet: {problem}")
 
     def _decision_inputs(self) -> object:
         """Return everything in the replica on which a change of votes can depend."""

@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.model.messages.message import with_kind
-from quorate.model.problems import Problem, Refused, warning
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.shared_keys import certificates
 from quorate.model.shown_text import counted
 from quorate.model.users import MAX_DAYS
 from quorate.node.keys.node_certificate import certificate_names
 from quorate.node.log import log
-from quorate.wire.certificate import end_of_validity, is_valid_for
+from quorate.wire.certificate import TIME_FORMAT, end_of_validity, is_valid_for, period_of_validity
 
 if TYPE_CHECKING:
     from quorate.node.context import NodeContext
@@ -57,6 +57,21 @@ def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -
         address_or_name for address_or_name in set(places) - {""} if not is_valid_for(read, address_or_name)
     )
     return f"it is not valid for {', '.join(missing)}" if missing else ""
+
+
+def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | None:
+    """Return a problem if the clock shows a time before a node's certificate begins.
+
+    The node then cannot use the database, and nothing else would name the cause.
+    """
+    try:
+        begin, _ = period_of_validity(ssl.PEM_cert_to_DER_cert(certificate.read_text()))
+    except (OSError, ValueError):
+        return None  # the renewal reports this
+    shown = now.strftime(TIME_FORMAT)
+    if shown >= begin:
+        return None
+    return error("clock_before_certificate", where=f"node.{node}", node=node, now=shown, begin=begin)
 
 
 class CertificateRenewalTask:

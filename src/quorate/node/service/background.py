@@ -34,6 +34,7 @@ from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.checkpoints import CheckpointTask
 from quorate.node.tasks.cluster_certificate import ClusterCertificateTask
 from quorate.node.tasks.compaction import CompactionTask
+from quorate.node.tasks.disk_space import DiskSpaceTask
 from quorate.node.tasks.drills import DrillTask
 from quorate.node.tasks.evictions import EvictionTask
 from quorate.node.tasks.fencing import FencingTask
@@ -92,12 +93,14 @@ class BackgroundTasks:
         )
         decisions.wait_for_keys(known=False)
         self.ports = PortCheck(context)
+        self.disk_space = DiskSpaceTask(context)
         self.member_health = MemberHealthTask(
             context,
             self.member_age,
             self.ports,
             peers.use_endpoints,
             lambda: self.local_copy.older_database is not None,
+            full_disks=lambda: self.disk_space.full,
         )
         self.member_rebuild = MemberRebuild(context, self.member_age, api)
         self.peer_reachability = PeerReachabilityTask(context)
@@ -152,6 +155,7 @@ class BackgroundTasks:
             "member age": self.member_age.run(),
             "member rebuild": self.member_rebuild.run(),
             "member health": self.member_health.run(),
+            "disk space": self.disk_space.run(),
             "peer reachability": self.peer_reachability.run(),
             "retention": self.retention.run(),
             "incidents": self.incidents.run(),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime as dt
+
 from quorate.control.nodes.rebuild_member import failing_problem, older_problem
 from quorate.control.queries.stale_data import remedy_for_silence, silence_problem
 from quorate.core.explain.remedies import step_to_install
@@ -12,6 +14,7 @@ from quorate.model.problems import Problem, error
 from quorate.model.quorum.store_member import MemberFact
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.context import NodeContext
+from quorate.node.keys.certificate_renewal import clock_problem
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.background import BackgroundTasks
@@ -35,6 +38,7 @@ class NodeProblems(LocalValue):
         silence = self._silence()
         found = (
             background.certificate.problem,
+            self._clock() if silence is not None else None,
             silence,
             self._quorum_storage() if silence is not None else None,
             background.local_copy.older_database,
@@ -62,6 +66,11 @@ class NodeProblems(LocalValue):
         remedy = remedy_for_silence(report, nodes, own, view.authority.voters, lost=lost, runs=runs)
         has_answered = bool(context.replica_updated_at)
         return silence_problem(context.replica_age_s(), lease_over=lease_over, has_answered=has_answered, remedy=remedy)
+
+    def _clock(self) -> Problem | None:
+        """Return a problem if the clock of this node is the reason why the database does not answer."""
+        context = self.context
+        return clock_problem(context.file_paths.pki / "node.pem", context.own_spec().name, dt.datetime.now(dt.UTC))
 
     def _quorum_storage(self) -> Problem | None:
         """Return why this node cannot use the quorum storage. Without a database, no other report can say so."""

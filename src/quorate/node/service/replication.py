@@ -48,7 +48,7 @@ class Replication:
             except Compacted:
                 continue
             except StoreError as problem:
-                log.info("replication", detail=f"the database cannot be read: {problem}")
+                log.retry("replication", detail=f"the database cannot be read: {problem}")
                 self._limit_s = min(2 * self._limit_s, READ_LONGEST_S)  # a large database may need more time
                 await asyncio.sleep(READ_PAUSE_S)
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 import shutil
+import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -69,6 +70,7 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
         heartbeat_port=ports["heartbeat_port"],
         client_port=ports["client_port"],
         peer_port=ports["peer_port"],
+        time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:
         answer = enrol(token, request)

@@ -11,6 +11,7 @@ import ipaddress
 import re
 import shutil
 import socket
+import time
 from collections.abc import Callable
 from typing import Final
 
@@ -66,6 +67,7 @@ def join_as_witness(
         peer_port=peer_port,
         certificate_request=pki.make_request(key, name).decode(),
         release=RELEASE,
+        time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:
         answer = enrol(token, request)

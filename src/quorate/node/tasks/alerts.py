@@ -93,7 +93,7 @@ class AlertTask:
                     self.send_due(deliveries)
                     await self.record_results()
                 except StoreError as problem:
-                    log.info("alert", detail=f"an alert cannot be recorded now: {problem}")
+                    log.retry("alert", detail=f"an alert cannot be recorded now: {problem}")
                 except Exception as fault:  # noqa: BLE001 - an alert that cannot be made must not end the service
                     log.warning("alert", detail=f"the alerts of the cluster cannot be worked out: {fault!r}")
 

@@ -58,7 +58,7 @@ class BackupTask:
             try:
                 await self.check()
             except StoreError as problem:
-                log.info("backup", detail=f"the status of scheduled backups cannot be written: {problem}")
+                log.retry("backup", detail=f"the status of scheduled backups cannot be written: {problem}")
 
     async def check(self) -> None:
         """Make a scheduled backup if one is due, and record its result. Raises StoreError."""

@@ -102,7 +102,7 @@ class CompactionTask:
             try:
                 await self.check(boot_time_s())
             except (EtcdError, StoreError) as problem:
-                log.info("store", detail=f"the cleanup of the database is delayed: {problem}")
+                log.retry("store", detail=f"the cleanup of the database is delayed: {problem}")
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self, now: float) -> None:

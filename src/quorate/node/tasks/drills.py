@@ -57,7 +57,7 @@ class DrillTask:
             try:
                 await self.step()
             except StoreError as problem:
-                log.info("drill", detail=f"the drill cannot be recorded now: {problem}")
+                log.retry("drill", detail=f"the drill cannot be recorded now: {problem}")
 
     async def step(self) -> None:
         """Do what is due. Raises StoreError."""

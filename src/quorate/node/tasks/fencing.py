@@ -209,6 +209,6 @@ class FencingTask:
             except OutcomeUnknown:
                 pass
             except StoreError as problem:
-                log.info("fencing", detail=f"the result of a fence device could not be recorded: {problem}")
+                log.retry("fencing", detail=f"the result of a fence device could not be recorded: {problem}")
                 return
             await self._context.stepped()

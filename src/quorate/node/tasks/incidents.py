@@ -58,7 +58,7 @@ class IncidentTask:
                 await self.write()
                 pause_s = TICK_S
             except StoreError as problem:
-                log.info("incident", detail=f"an incident or move is not recorded yet: {problem}")
+                log.retry("incident", detail=f"an incident or move is not recorded yet: {problem}")
                 pause_s = RETRY_S
             if self._is_busy():
                 await asyncio.sleep(pause_s)

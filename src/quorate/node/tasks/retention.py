@@ -42,7 +42,7 @@ class RetentionTask:
             try:
                 await self.check()
             except StoreError as problem:
-                log.info("history", detail=f"old history is not deleted yet: {problem}")
+                log.retry("history", detail=f"old history is not deleted yet: {problem}")
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self) -> None:
