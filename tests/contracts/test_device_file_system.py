@@ -190,7 +190,7 @@ async def test_slow_mount_succeeds_and_the_claim_is_renewed_meanwhile(target: Ta
     replayed = threading.Event()
     one, two = Node(target, devices[0], 1.0, SlowFileSystem(devices[0], replayed.wait)), Node(target, devices[1])
     claiming = asyncio.create_task(one.claim())
-    seen = set()
+    seen = set[object]()
     while len(seen) < 8 and not claiming.done():  # more renewals than fit into the usual time limit
         seen.add((await two.disk.evidence()).claim)
         await asyncio.sleep(0.05)

@@ -111,7 +111,7 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     at_s, stopped_at_s = WALL_S + 10.0 + wrong_s, WALL_S + 8.0 + wrong_s
     if asked:
         seen.cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.b", at_s=at_s, stopped_at_s=stopped_at_s))
-        context = StepContext(1, timings, 10.0, seen.cluster.view.authority, REPORT, "1.a", False)
+        context = StepContext(1, timings, 10.0, seen.cluster.view.authority, REPORT, "1.a", frozenset())
         at_s = context.wall_s = WALL_S + 10.0
         stopped_at_s = context.stop_time(2)
     down = MemberRecord(node=2, state="down", incarnation="2.a", proof="ended", at_s=at_s, stopped_at_s=stopped_at_s)
