@@ -127,7 +127,7 @@ PROBLEMS: Final[Messages] = {
     "quorum_storage_blocks": Message(
         "this node cannot use the quorum storage: {why}",
         cause="The database does not answer, and the vote of the quorum resource may be what it lacks.",
-        remedy="{steps}",
+        remedy="{steps:check that this node can reach the storage}",
     ),
     "quorum_storage_claim_moves": Message(
         "{node!n} may still control the quorum storage: this node has not watched the claim of that node "
