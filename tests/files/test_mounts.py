@@ -22,6 +22,8 @@ def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Pa
         "xfs",
         "/dev/sdb",
         shared=True,
+        parent=21,
+        peer_group="4",
         number=31,
         device=os.makedev(0, 41),
         options=frozenset({"rw"}),

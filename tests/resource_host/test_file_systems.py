@@ -16,18 +16,21 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
 
 from quorate.adapters import file_systems
-from quorate.files.mounts import mounts_of_device
+from quorate.adapters.unmounting import unmount_all
+from quorate.files.mounts import mount_of, mounts_of_device
+from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.sentinel.holdings import Holdings
 from quorate.node.sentinel.holdings_server import HoldingsServer
 from quorate.node.sentinel.processes import Children
 from quorate.wire.holdings import FileSystemHolding
-from quorate.wire.host_channel import Offline, Online, Open, ReportedState
+from quorate.wire.host_channel import Offline, Online, Open, ReportedState, Terminate
 
 pytestmark = pytest.mark.root
 
 SIZE_BYTES = 320 << 20
 """XFS refuses smaller devices."""
+NOBODY = 65_534
 KINDS = ("ext4", "xfs")
 
 WRITER = """
@@ -58,8 +61,7 @@ def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str, 
     try:
         yield device, kind
     finally:
-        for mount in mounts_of_device(device, file_systems.device_number(device)):
-            subprocess.run(("umount", mount.point), check=False)
+        unmount_all(mounts_of_device(device, file_systems.device_number(device)))
         file_systems.forget_end(file_systems.device_number(device))
         subprocess.run(("losetup", "--detach", device), check=True)
 
@@ -89,6 +91,10 @@ def writer(point: Path, *options: str) -> Iterator[subprocess.Popen[str]]:
         program.communicate()
 
 
+def mount(*words: str | Path) -> None:
+    subprocess.run(("mount", *words), check=True)
+
+
 def sectors_written(device: str) -> int:
     number = file_systems.device_number(device)
     return int(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").read_text().split()[6])
@@ -114,11 +120,80 @@ def test_disk_is_released_with_all_data_although_a_foreign_program_writes_to_it(
     service.state(ReportedState.OFFLINE)
 
 
-def test_disk_that_is_mounted_elsewhere_is_refused(service: ServiceEnd, disk: tuple[str, str], tmp_path: Path) -> None:
+def test_disk_that_is_mounted_elsewhere_is_refused_and_stays_there(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
     elsewhere = tmp_path / "elsewhere"
     subprocess.run(("mount", "--mkdir", disk[0], elsewhere), check=True)
     service.send(opened(disk, tmp_path / "data"), Online("r", 1))
-    assert f"already mounted on {elsewhere}" in service.state(ReportedState.FAILED).detail
+    assert f"already mounted on {elsewhere}" in service.state(ReportedState.CANNOT_ANYWHERE).detail
+    service.send(Offline("r", 1))
+    service.state(ReportedState.OFFLINE)
+    assert elsewhere.is_mount()
+    (elsewhere / "file").write_text("still works")
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_mount_point_may_be_a_link_of_root_but_not_of_another_user(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    system, home = tmp_path / "system", tmp_path / "home"
+    home.mkdir()
+    os.chown(home, NOBODY, NOBODY)
+    (system / "inner").mkdir(parents=True)
+    (home / "data").symlink_to(system)
+    os.lchown(home / "data", NOBODY, NOBODY)
+    for point in (home / "data", home / "data/inner"):
+        service.send(opened(disk, point), Online("r", 1))
+        service.state(ReportedState.STARTING)
+        assert "data is a symbolic link of user nobody" in service.state(ReportedState.FAILED).detail
+        assert file_systems.is_released(disk[0])
+    (tmp_path / "linked").symlink_to(system)
+    service.send(replace(opened(disk, tmp_path / "linked"), looks_alive_poll_interval_ms=10), Online("r", 2))
+    service.state(ReportedState.ONLINE)
+    assert system.is_mount()
+    with pytest.raises(AssertionError, match="no such report"):
+        service.state(ReportedState.FAILED, wait_s=0.3)
+    service.send(Offline("r", 2))
+    service.state(ReportedState.OFFLINE)
+
+
+def test_unmount_does_not_follow_a_link_that_has_replaced_a_folder_above_the_mount(tmp_path: Path) -> None:
+    for name in ("home", "system"):
+        mount("--mkdir", "-t", "tmpfs", name, tmp_path / name / "data")
+    found = mount_of(tmp_path / "home/data")
+    (tmp_path / "home").rename(tmp_path / "moved")
+    (tmp_path / "home").symlink_to(tmp_path / "system")
+    try:
+        unmount_all([found])
+        assert (tmp_path / "system/data").is_mount()
+    finally:
+        subprocess.run(("umount", tmp_path / "system/data", tmp_path / "moved/data"), check=False)
+
+
+@pytest.mark.parametrize("stop", [Offline, Terminate])
+def test_mounts_inside_the_file_system_are_unmounted_but_not_their_originals(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path, stop: type[Offline | Terminate]
+) -> None:
+    point, original, single = tmp_path / "data", tmp_path / "dev", tmp_path / "single"
+    bring_online(service, opened(disk, point, grace_ms=100))
+    mount("--mkdir", "--make-shared", "-t", "tmpfs", "dev", original)
+    try:
+        mount("--mkdir", "-t", "tmpfs", "pts", original / "pts")
+        mount("--mkdir", "--rbind", original, point / "chroot/dev")
+        mount("--mkdir", "-t", "tmpfs", "inner", point / "inner")
+        single.touch()
+        (point / "single").touch()
+        mount("--bind", point / "single", single)
+        with writer(point / "inner") as program:
+            service.send(stop("r", 1))
+            service.state(ReportedState.OFFLINE)
+            assert program.wait(30) < 0
+        assert file_systems.is_released(disk[0])
+        assert (original / "pts").is_mount()
+    finally:
+        subprocess.run(("umount", "--recursive", "--quiet", point, original), check=False)
+        subprocess.run(("umount", "--recursive", "--quiet", original), check=False)
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
@@ -164,6 +239,7 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
     device, _ = disk
     point, selector, ended = tmp_path / "data", selectors.DefaultSelector(), list[str]()
     subprocess.run(("mount", "--mkdir", device, point), check=True)
+    mount("--mkdir", "-t", "tmpfs", "inner", point / "inner")
     holdings = Holdings(tmp_path / "holdings", "this boot")
     holdings.begin_incarnation("1.a")
     holdings.add(FileSystemHolding(device, file_systems.device_number(device)), "r")
@@ -190,9 +266,9 @@ def test_file_system_is_shut_down_at_all_its_mounts(disk: tuple[str, str], tmp_p
     subprocess.run(("mount", "--mkdir", device, first), check=True)
     subprocess.run(("mount", "--mkdir", "--bind", first, second), check=True)
     mounts = mounts_of_device(device, file_systems.device_number(device))
-    assert {mount.point for mount in mounts} == {first, second}
-    for mount in mounts:
-        file_systems.shut_down(mount)
+    assert {one.point for one in mounts} == {first, second}
+    for one in mounts:
+        file_systems.shut_down(one)
     with pytest.raises(OSError, match="Input/output error"):
         (second / "file").write_text("text")
 

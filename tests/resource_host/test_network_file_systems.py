@@ -69,9 +69,11 @@ def user_of(point: Path) -> subprocess.Popen[str]:
     return program
 
 
+@pytest.mark.parametrize("owner", [0, 65_534], ids=["folder_of_root", "folder_of_a_user"])
 def test_network_file_system_is_released_when_no_process_sees_it_any_more(
-    service: ServiceEnd, server: Server, tmp_path: Path
+    service: ServiceEnd, server: Server, tmp_path: Path, owner: int
 ) -> None:
+    os.chown(tmp_path, owner, owner)
     point = tmp_path / "data"
     service.send(server.opened(point, grace_ms=100), Online("r", 1))
     service.state(ReportedState.ONLINE)
@@ -90,7 +92,10 @@ def test_resource_fails_if_the_server_does_not_answer_and_ends_without_the_serve
     service.send(server.opened(tmp_path / "data"), Online("r", 1))
     service.state(ReportedState.ONLINE)
     os.kill(int(server.pid.read_text()), signal.SIGSTOP)
-    assert "does not answer" in service.state(ReportedState.FAILED).detail
+    try:
+        assert "does not answer" in service.state(ReportedState.FAILED).detail
+    finally:
+        os.kill(int(server.pid.read_text()), signal.SIGKILL)
     assert not is_mounted_anywhere(server.source)
 
 
@@ -101,7 +106,8 @@ def test_wrong_kind_and_use_elsewhere_are_refused(service: ServiceEnd, server: S
     mount = ("mount", "--mkdir", "-t", "sshfs", "-o", server.options, server.source, elsewhere)
     subprocess.run(mount, check=True)
     service.send(server.opened(tmp_path / "data"), Online("r", 1))
-    assert f"already mounted on {elsewhere}" in service.state(ReportedState.FAILED).detail
+    service.state(ReportedState.STARTING)
+    assert f"already mounted on {elsewhere}" in service.state(ReportedState.CANNOT_ANYWHERE).detail
 
 
 def test_sentinel_ends_the_use_of_a_network_file_system(server: Server, tmp_path: Path) -> None:

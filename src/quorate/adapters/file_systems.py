@@ -28,8 +28,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
+from quorate.adapters.unmounting import unmount_all, with_inner_mounts
 from quorate.files.mounts import (
     Mount,
+    all_mounts,
     is_mounted_anywhere,
     is_network_source,
     mounts_of_device,
@@ -44,10 +46,9 @@ IDLE_LIMIT_S: Final = 5.0
 PROGRAMS_END_S: Final = 0.01
 """Seconds in which the programs that were just killed end, before their file system is shut down."""
 RETRY_PAUSE_S: Final = 0.1
-UNMOUNT: Final = "/bin/umount"
+UNMOUNT_TRIES: Final = 20
+"""Programs that use a mount are being killed, and may need a moment to end."""
 
-_UNMOUNT_LATER: Final = 'for _ in 1 2 3 4 5 6 7 8 9; do umount "$1" && exit; sleep 0.2; done'
-"""Programs that use the mount are being killed, and may need a moment to end."""
 _SHUT_DOWN: Final = 0x8004_587D
 """The request `XFS_IOC_GOINGDOWN`, which is the same for ext4."""
 _WRITE_NOTHING: Final = 2
@@ -109,9 +110,10 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
     try:
         folder = os.open(mount.point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as problem:
-        # After a shutdown, XFS opens no folder any more, also at the other mounts of the same file system.
-        others = mounts_of_device(mount.source, mount.device) if problem.errno == errno.EIO else []
-        if not any(_was_shut_down(other) for other in others):
+        # After a shutdown, XFS opens no folder any more, also at the other mounts of the same file system. The mount of
+        # a single file, as containers have them, is no folder.
+        others = mounts_of_device(mount.source, mount.device) if problem.errno in {errno.EIO, errno.ENOTDIR} else []
+        if not any(was_shut_down(other) for other in others):
             raise
         _record(mount)
         return
@@ -203,7 +205,8 @@ def _record(mount: Mount) -> None:
     path.write_text(" ".join(sorted({*former, str(mount.number)})))
 
 
-def _was_shut_down(mount: Mount) -> bool:
+def was_shut_down(mount: Mount) -> bool:
+    """Return True if this node has shut this mount down."""
     with contextlib.suppress(FileNotFoundError):
         return str(mount.number) in _record_path(mount.device).read_text().split()
     return False
@@ -227,7 +230,7 @@ def end_file_system(device: str, number: int) -> int:
     """
     mounts = mounts_of_device(device, number)
     # A file system that was mounted after the proof makes the proof invalid.
-    if _proof_path(number).exists() and all(_was_shut_down(mount) for mount in mounts):
+    if _proof_path(number).exists() and all(was_shut_down(mount) for mount in mounts):
         return -1
     child = os.fork()
     if child == 0:
@@ -247,20 +250,32 @@ def end_network_file_system(source: str) -> int:
         try:
             with contextlib.suppress(OSError):
                 os.closerange(0, os.sysconf("SC_OPEN_MAX"))
-                for mount in mounts_of_source(source):
-                    _kill_holders(mount)
-                    # Without --force, the kernel would wait for a server that does not answer.
-                    os.spawnv(os.P_WAIT, UNMOUNT, (UNMOUNT, "--force", str(mount.point)))  # noqa: S606 - no shell
+                _kill_and_unmount(mounts_of_source(source), force=True)  # the server may not answer
             time.sleep(RETRY_PAUSE_S)
         finally:
             os._exit(1)
     return os.pidfd_open(child)
 
 
-def _kill_holders(mount: Mount) -> None:
-    for holder in holders(mount):
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(holder.pid, signal.SIGKILL)
+def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
+    for mount in with_inner_mounts(mounts):
+        for holder in holders(mount):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(holder.pid, signal.SIGKILL)
+    unmount_all(mounts, force=force)
+
+
+def _unmount_later(mounts: list[Mount]) -> None:
+    """Unmount in a process of its own, which ends in the same way as its caller."""
+    if os.fork() == 0:
+        for _ in range(UNMOUNT_TRIES):
+            if not unmount_all([mount for mount in all_mounts() if _identity(mount) in map(_identity, mounts)]):
+                return
+            time.sleep(RETRY_PAUSE_S)
+
+
+def _identity(mount: Mount) -> tuple[int, int]:
+    return mount.number, mount.device
 
 
 def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
@@ -274,16 +289,12 @@ def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
                 if mount.type in CAN_BE_SHUT_DOWN:
                     shut_down(mount)
                 else:  # unmounting writes, but the group starts elsewhere only after the proof
-                    _kill_holders(mount)
-                    os.spawnv(os.P_WAIT, UNMOUNT, (UNMOUNT, str(mount.point)))  # noqa: S606 - no shell is needed
+                    _kill_and_unmount([mount])
             flush_device(device, number)
             if is_released(device) or (mounts and all(mount.type in CAN_BE_SHUT_DOWN for mount in mounts)):
                 ENDED.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _proof_path(number).touch()
-                for mount in mounts:  # unmounting writes nothing any more, so nobody waits for it
-                    os.posix_spawn(
-                        "/bin/sh", ("sh", "-c", _UNMOUNT_LATER, "sh", str(mount.point)), {"PATH": os.defpath}
-                    )
+                _unmount_later(mounts)  # unmounting writes nothing any more, so nobody waits for it
                 os._exit(0)
         time.sleep(RETRY_PAUSE_S)
     finally:  # after any other error too: otherwise, this process would go on as a second sentinel

@@ -33,6 +33,10 @@ class Mount:
     device: int = 0
     """The number of the block device, as in `os.stat_result.st_rdev`. btrfs and network file systems have others."""
     options: frozenset[str] = frozenset()
+    parent: int = 0
+    """The number of the mount that contains the mount point."""
+    peer_group: str = ""
+    """Names the shared mounts that pass their mounts and unmounts on to one another. Empty if it is not `shared`."""
 
 
 def mount_of(path: Path, mountinfo: Path = MOUNTS) -> Mount:
@@ -119,7 +123,7 @@ def all_mounts(mountinfo: Path = MOUNTS) -> Iterator[Mount]:
     """Return every mount of this process's mount namespace. Raises OSError."""
     for line in os.fsdecode(mountinfo.read_bytes()).split("\n")[:-1]:
         left, _, right = line.partition(" - ")
-        number, _, device, _, point, options = left.split(" ", 5)
+        number, parent, device, _, point, options = left.split(" ", 5)
         kind, source, more = right.split(" ", 2)
         major, _, minor = device.partition(":")
         yield Mount(
@@ -130,6 +134,8 @@ def all_mounts(mountinfo: Path = MOUNTS) -> Iterator[Mount]:
             number=int(number),
             device=os.makedev(int(major), int(minor)),
             options=frozenset((*options.partition(" ")[0].split(","), *more.split(","))),
+            parent=int(parent),
+            peer_group=options.partition(" shared:")[2].partition(" ")[0],
         )
 
 

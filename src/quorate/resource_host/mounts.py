@@ -3,6 +3,9 @@
 Before the resource host mounts a device, it checks the lease and registers the device with the sentinel. The device is
 released only when this node can open it exclusively. `umount --lazy` is never used: it only hides a file system, to
 which programs go on writing.
+
+An ordinary user may own a folder above the mount point. With a link, this user could have the disk mounted on a folder
+of the system. So the mount point is opened with `files.paths`, and the file system is mounted on the open folder.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -13,16 +16,19 @@ import asyncio
 import contextlib
 import os
 import signal
-from collections.abc import Callable
+import tempfile
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems
 from quorate.adapters.device_names import find_device
-from quorate.files.mounts import Mount, is_network_source
+from quorate.adapters.unmounting import unmount_all, with_inner_mounts
+from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
+from quorate.files.paths import locate_file
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.sdk.facilities import HoldRefused
-from quorate.sdk.mounts import DeviceMissing, MountFailed, Mounts
+from quorate.sdk.mounts import DeviceMissing, MountedElsewhere, MountFailed, Mounts
 from quorate.sdk.overriding import override
 from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding
 
@@ -50,6 +56,8 @@ class HostedMounts(Mounts):
         self._lease_is_valid = lease_is_valid
         self._log = log
         self._held: dict[str, FileSystemHolding | NetworkFileSystemHolding] = {}
+        self._points: dict[str, Path] = {}
+        """For each mount point as the resource names it: the path without links."""
 
     @override
     async def find(self, name: str) -> str:
@@ -61,7 +69,7 @@ class HostedMounts(Mounts):
             mounts = file_systems.mounts_of(file_systems.real_path(device))
         except OSError as problem:
             return str(problem)
-        here = next((mount for mount in mounts if mount.point == Path(point)), None)
+        here = next((mount for mount in mounts if mount.point == self._points.get(point)), None)
         if here is None:
             return f"{device} is not mounted on {point}"
         if here.options >= {"rw", "ro"}:  # the mount should be written, but the file system cannot be written any more
@@ -93,26 +101,41 @@ class HostedMounts(Mounts):
             mounts = file_systems.mounts_of(path)
         except OSError as problem:
             raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
-        if others := [mount for mount in mounts if mount.point != Path(point)]:
-            raise MountFailed(f"{device} is already mounted on {others[0].point}, and not by this resource")
+        own = Path(await asyncio.to_thread(os.path.realpath, point))  # only to compare: a user can change it
+        places = {mount.point for mount in mounts if not file_systems.was_shut_down(mount)}
+        if places and (own not in places or Path("/") in places):
+            raise MountedElsewhere(
+                f"{device} is already mounted on {min(places)}, and not by this resource. If it is the right one, "
+                "unmount it, and remove it from /etc/fstab"
+            )
         self._require_lease()  # an unmount writes too
         if mounts:
+            await self._hold(path, holding)
             await self.release(device, 0)
             self._require_lease()
-        await self._holdings.register(self._resource_id, holding)
-        self._held[path] = holding
-        more = ("-o", options) if options else ()
-        if refusal := await _run("mount", "--mkdir", "-t", file_system, *more, path, point):
-            await self._forget(path)
-            raise MountFailed(f"{device} cannot be mounted: {refusal}")
-        if not _mounts(path):  # the sentinel would not find it
-            await _run("umount", point)
-            await self._forget(path)
+        try:
+            folder, place, is_guarded = await asyncio.to_thread(_open_mount_point, point)
+        except OSError as problem:
+            raise MountFailed(f"{point} cannot be the mount point: {problem.strerror or problem}") from problem
+        self._points[point] = place
+        words = ("-t", file_system, *(("-o", options) if options else ()), path)
+        with _closing(folder):
+            await self._hold(path, holding)
+            if isinstance(holding, FileSystemHolding):
+                refusal = await _mount_on(folder, *words)
+            else:  # the helper programs of network file systems look the folder up by its name
+                refusal = await (_run("mount", *words, str(place)) if is_guarded else _mount_by_detour(folder, *words))
+        if refusal:
+            raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{folder}/.', point)}")
+        if not self._mounts(path):  # the sentinel would not find it
+            await asyncio.to_thread(unmount_all, [mount for mount in all_mounts() if mount.point == place][-1:])
             raise MountFailed(f"{device} has another name in /proc/self/mountinfo; use that name")
 
     @override
     async def release(self, device: str, grace_ms: int) -> None:
         path = file_systems.real_path(device)
+        if path not in self._held:
+            return
         for signal_number, limit_s in ((signal.SIGTERM, grace_ms / 1000), (signal.SIGKILL, KILL_LIMIT_S)):
             if await self._unmount(path):
                 break
@@ -120,19 +143,18 @@ class HostedMounts(Mounts):
         else:
             if not await self._unmount(path):
                 await self._shut_down(path, write_everything=True)
-                await self._unmount(path)
         await self._wait_until_released(path)
 
     @override
     async def cut(self, device: str) -> None:
         path = file_systems.real_path(device)
-        if _mounts(path):
+        if path not in self._held:
+            return
+        if self._mounts(path):
             # A program that writes during the shutdown could hear from the kernel that lost data are on the disk.
             await self._end_holders(path, signal.SIGKILL, 0.0)
             await self._shut_down(path, write_everything=False)
             await self._end_holders(path, signal.SIGKILL, KILL_LIMIT_S)
-            if not is_network_source(path):  # otherwise, the kernel could wait for the server without end
-                await self._unmount(path)
         await self._wait_until_released(path, by_force=is_network_source(path))
 
     async def end_all(self) -> None:
@@ -147,18 +169,32 @@ class HostedMounts(Mounts):
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
 
-    async def _unmount(self, path: str, *options: str) -> bool:
-        """Unmount the file system. Return False if a mount is left."""
-        for mount in reversed(_mounts(path)):
-            if problem := await _run("umount", *options, str(mount.point)):
-                self._log(f"{mount.point} cannot be unmounted yet: {problem}")
-        return not _mounts(path)
+    async def _hold(self, path: str, holding: FileSystemHolding | NetworkFileSystemHolding) -> None:
+        await self._holdings.register(self._resource_id, holding)
+        self._held[path] = holding
+
+    def _mounts(self, path: str) -> list[Mount]:
+        """Return the mounts of a file system of this resource, also if its device has disappeared."""
+        holding = self._held[path]
+        if isinstance(holding, FileSystemHolding):
+            return mounts_of_device(path, holding.number)
+        return mounts_of_source(path)
+
+    async def _unmount(self, path: str) -> bool:
+        """Unmount the file system and the mounts inside it. Return False if a mount is left."""
+        try:
+            problems = await asyncio.to_thread(unmount_all, self._mounts(path))
+        except OSError as problem:
+            problems = [f"{path} cannot be unmounted yet: {problem}"]
+        for words in problems[:1]:  # the others are mostly its consequences
+            self._log(words)
+        return not self._mounts(path)
 
     async def _end_holders(self, path: str, signal_number: signal.Signals, limit_s: float) -> None:
         """Send a signal to the processes that use the file system, and wait until they have ended, or for `limit_s`."""
         deadline_s = asyncio.get_running_loop().time() + limit_s
         named = False
-        while found := [one for mount in _mounts(path) for one in await asyncio.to_thread(file_systems.holders, mount)]:
+        while found := await asyncio.to_thread(_holders, self._mounts(path)):
             if not named:
                 words = ", ".join(f"{holder.program} ({holder.pid})" for holder in found)
                 self._log(f"{signal_number.name} is sent to the processes that use the file system: {words}")
@@ -171,7 +207,7 @@ class HostedMounts(Mounts):
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _shut_down(self, path: str, *, write_everything: bool) -> None:
-        for mount in _mounts(path):
+        for mount in self._mounts(path):
             try:
                 await asyncio.to_thread(file_systems.shut_down, mount, write_everything=write_everything)
             except OSError as problem:
@@ -179,17 +215,15 @@ class HostedMounts(Mounts):
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
 
     async def _wait_until_released(self, path: str, *, by_force: bool = False) -> None:
-        """Wait until nothing uses the device. With `by_force`, do not wait for the server of a network file system."""
+        """Unmount until nothing uses the device. With `by_force`, do not wait for a file server."""
         deadline_s = asyncio.get_running_loop().time() + RELEASE_LIMIT_S
         try:
             while not await asyncio.to_thread(file_systems.is_released, path):
-                if (
-                    by_force
-                ):  # a process that waits for the server keeps the mount until the first attempt ends the wait
-                    await self._unmount(path, "--force")
+                # A killed process keeps a mount for a moment, or until the first attempt ends its wait for the server.
+                await asyncio.to_thread(unmount_all, self._mounts(path), force=by_force)
                 if asyncio.get_running_loop().time() >= deadline_s:
-                    places = ", ".join(str(mount.point) for mount in _mounts(path)) or "another mount namespace"
-                    raise MountFailed(f"{path} is still in use: {places}")
+                    places = ", ".join(str(mount.point) for mount in with_inner_mounts(self._mounts(path)))
+                    raise MountFailed(f"{path} is still in use: {places or 'another mount namespace'}")
                 await asyncio.sleep(CHECK_INTERVAL_S)
         except OSError as problem:
             raise MountFailed(f"{path} cannot be opened: {problem}") from problem
@@ -215,19 +249,66 @@ def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:
     return FileSystemHolding(path, file_systems.device_number(path))
 
 
-def _mounts(path: str) -> list[Mount]:
+def _holders(mounts: list[Mount]) -> list[file_systems.Holder]:
+    return [holder for mount in with_inner_mounts(mounts) for holder in file_systems.holders(mount)]
+
+
+@contextlib.contextmanager
+def _closing(descriptor: int) -> Iterator[int]:
     try:
-        return file_systems.mounts_of(path)
-    except OSError:
-        return []  # the device has disappeared
+        yield descriptor
+    finally:
+        os.close(descriptor)
 
 
-async def _run(*words: str) -> str:
-    """Run a program. Return "" if it has succeeded, or what it has printed."""
+def _open_mount_point(point: str) -> tuple[int, Path, bool]:
+    """Open a mount point, and create it if it is missing. Raises OSError, also for a link of an ordinary user.
+
+    Return its descriptor, its path without links, and whether only root can replace it.
+    """
+    with locate_file(point, make_folders=True) as location:
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(location.name, 0o755, dir_fd=location.folder)
+        path, flags = Path(location.path), os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+        return os.open(location.name, flags, dir_fd=location.folder), path, location.guarded
+
+
+async def _mount_on(folder: int, *words: str) -> str:
+    """Run `mount` with an open folder as its last argument. The result is that of `_run`."""
+    return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{folder}/.", folders=(folder,))
+
+
+async def _mount_by_detour(folder: int, *words: str) -> str:
+    """Mount on a new folder of root, and bring the mount to an open folder. The result is that of `_run`."""
+    detour = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
+    try:
+        refusal = await _run("mount", *words, detour)
+        if not refusal:
+            refusal = await _mount_on(folder, "--bind", detour)
+            refusal = await _run("umount", "--no-canonicalize", "--internal-only", detour) or refusal
+        return refusal
+    finally:
+        with contextlib.suppress(OSError):  # after an interruption, `cut` removes the mount
+            Path(detour).rmdir()  # noqa: ASYNC240 - /run is in memory
+
+
+async def _run(*words: str, folders: tuple[int, ...] = ()) -> str:
+    """Run a program that inherits the descriptors `folders`. Return "" if it has succeeded, or what it has printed."""
     process = await asyncio.create_subprocess_exec(
-        *words, stdin=asyncio.subprocess.DEVNULL, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+        *words,
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+        pass_fds=folders,
+        process_group=0,
     )
-    output, _ = await process.communicate()
+    try:
+        output, _ = await process.communicate()
+    except asyncio.CancelledError:  # otherwise the mount could appear after the resource has stopped
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        await process.wait()
+        raise
     return (
         " ".join(output.decode(errors="replace").split()) or f"status {process.returncode}"
         if process.returncode

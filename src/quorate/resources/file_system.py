@@ -18,11 +18,12 @@ from typing import ClassVar, Final
 import msgspec
 
 from quorate.files.mounts import is_network_source
+from quorate.files.paths import UnsafePath, locate_file
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
 from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
-from quorate.sdk.mounts import DeviceMissing, MountFailed
+from quorate.sdk.mounts import DeviceMissing, MountedElsewhere, MountFailed
 from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceType
 
@@ -136,6 +137,8 @@ class FileSystem(ResourceType):
             await self.context.mounts.mount(self._device, settings.mount_point, settings.file_system, settings.options)
         except DeviceMissing as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
+        except MountedElsewhere as problem:  # on another node, it would be mounted a second time
+            raise CannotComeOnlineAnywhere(str(problem)) from problem
         except MountFailed as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -189,8 +192,12 @@ class FileSystem(ResourceType):
 def _mount_point_fault(folder: Path) -> str:
     """Return why a file system should not be mounted on a folder. A missing folder is created before the mount."""
     try:
+        with locate_file(str(folder)) as location:
+            folder = Path(location.path)
         if folder.is_mount() or not any(folder.iterdir()):
             return ""
+    except UnsafePath as problem:
+        return str(problem)
     except FileNotFoundError:
         return ""
     except OSError as problem:

@@ -18,6 +18,10 @@ class MountFailed(FacilityError):
     """Raised if the file system cannot be mounted or released. The text says why."""
 
 
+class MountedElsewhere(MountFailed):
+    """Raised if somebody else has mounted the device on this node. That mount is left as it is."""
+
+
 class DeviceMissing(FacilityError):
     """Raised if this node has no such block device."""
 
@@ -44,15 +48,16 @@ class Mounts(Protocol):
     async def mount(self, device: str, point: str, file_system: str, options: str) -> None:
         """Mount a file system. Commas separate the mount options.
 
-        If the device is still mounted there, unmount it first. Raise MountFailed, DeviceMissing or HoldRefused.
+        If the device is still mounted there, unmount it first. `point` may contain links that only root can change.
+        Raise MountFailed, DeviceMissing or HoldRefused.
         """
         ...
 
     async def release(self, device: str, grace_ms: int) -> None:
-        """Write all data, and unmount the file system wherever it is mounted.
+        """Write all data, and unmount the file system wherever it is mounted, together with the mounts inside it.
 
         Ask the processes that use it to end, and kill them after `grace_ms` milliseconds. Return when nothing on this
-        node uses the device any more. Do nothing if the device is not in use. Raise MountFailed.
+        node uses the device any more. Do nothing if this resource has not mounted it. Raise MountFailed.
         """
         ...
 

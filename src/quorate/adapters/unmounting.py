@@ -1,0 +1,80 @@
+"""Unmount a file system together with the mounts inside it, and never anything else.
+
+An ordinary user can own a folder above a mount point, and can replace this folder by a link at any moment. So this
+module opens the folder, checks that it is the right one, and follows no link from there.
+
+The sentinel loads this module, so this module uses only Python's standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from quorate.adapters.process import kernel
+from quorate.files.mounts import Mount, all_mounts
+
+
+def with_inner_mounts(mounts: Sequence[Mount]) -> list[Mount]:
+    """Return these mounts and all mounts inside them, each before the mount that contains it. Raises OSError."""
+    children: dict[int, list[Mount]] = {}
+    for mount in all_mounts():
+        children.setdefault(mount.parent, []).append(mount)
+    found: dict[int, Mount] = {}
+    waiting = list(mounts)
+    while waiting:
+        mount = waiting.pop()
+        found.pop(mount.number, None)  # it is also inside another one of `mounts`
+        found[mount.number] = mount
+        waiting += [child for child in children.get(mount.number, ()) if child.number != mount.number]
+    return list(reversed(found.values()))
+
+
+def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
+    """Unmount these mounts and all mounts inside them. Return a sentence for each one that stays. Raises OSError.
+
+    With `force`, the kernel does not wait for the server of a network file system among `mounts`.
+    """
+    tree, problems = with_inner_mounts(mounts), list[str]()
+    _separate(tree)
+    for mount in tree:
+        try:
+            if mount in all_mounts():  # the unmount of a copy can have removed it
+                with _place_of(mount) as place:
+                    kernel.unmount(place, force=force and mount in mounts)
+        except OSError as problem:
+            problems.append(f"{mount.point} cannot be unmounted yet: {os.strerror(problem.errno or errno.EIO)}")
+    return problems
+
+
+def _separate(tree: Sequence[Mount]) -> None:
+    """Keep unmounts from spreading to the rest of the machine. Raises OSError.
+
+    After `mount --rbind /dev /srv/data/dev`, the kernel would unmount /dev/pts together with /srv/data/dev/pts.
+    """
+    numbers, parents = {mount.number for mount in tree}, {mount.parent for mount in tree}
+    outside = {mount.peer_group for mount in all_mounts() if mount.number not in numbers}
+    for mount in tree:
+        if mount.shared and mount.peer_group in outside and mount.number in parents:
+            with _place_of(mount) as place:
+                opened = os.open(place, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
+            try:
+                kernel.mount("", f"/proc/self/fd/{opened}", "", kernel.MS_PRIVATE)
+            finally:
+                os.close(opened)
+
+
+@contextlib.contextmanager
+def _place_of(mount: Mount) -> Iterator[bytes]:
+    """Return a path of the mount point in which no user can change the folders above it. Raises OSError."""
+    folder = os.open(mount.point.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        opened = Path(f"/proc/self/fd/{folder}")
+        if opened.readlink() != mount.point.parent:
+            raise OSError(errno.ESTALE, f"{mount.point.parent} was renamed")
+        yield os.fsencode(opened / mount.point.name)
+    finally:
+        os.close(folder)
