@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
+from foreign_configurations import USUAL_CIB, USUAL_KEEPALIVED
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
@@ -243,6 +245,18 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
     assert "nobody is told about problems" in files.line.run("alert", "list")
 
 
+@pytest.mark.parametrize(
+    ("program", "text"), [("pacemaker", USUAL_CIB), ("keepalived", USUAL_KEEPALIVED)], ids=["cib", "conf"]
+)
+def test_the_cluster_accepts_everything_that_an_import_writes(files: Files, program: str, text: str) -> None:
+    source = files.folder / "source"
+    source.write_text(re.sub(r"\bn([123])\b", r"node\1", text))
+    made = files.line.run("import", program, str(source))
+    secrets = re.findall(r"secret (\w+) of (\S+) was not written", made)
+    options = [word for secret, name in secrets for word in files.secret(f"{name}/{secret}", "hunter2")]
+    assert ": added" in files.apply(made, "--preview", *options)
+
+
 def test_an_imported_file_can_be_applied(files: Files) -> None:
     source = files.folder / "keepalived.conf"
     source.write_text("vrrp_instance VI_1 {\n interface eth0\n priority 7\n virtual_ipaddress { 127.0.1.60/24 }\n}\n")
@@ -250,5 +264,5 @@ def test_an_imported_file_can_be_applied(files: Files) -> None:
     assert "group VI_1: added" in files.apply(made, "--preview")
     files.apply(made)
     report = json.loads(files.line.run("import", "keepalived", str(source), "--json"))
-    assert (report["text"], report["not_carried_over"][0]["where"]) == (made, "line 3")
+    assert (report["text"], report["not_carried_over"][-1]["where"]) == (made, "line 3")
     assert "[import_not_xml at line 1]" in files.line.run("import", "pacemaker", str(source), status=2)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 from urllib.parse import quote_from_bytes, unquote
 
+from foreign_configurations import USUAL_CIB, installed_type
 from in_memory.node_in_memory import NodeInMemory
 from servers import http2_server
 from starlette.types import Message
@@ -205,8 +206,8 @@ PARSERS: Final = {
         effort=5,
     ),
     "configuration of Pacemaker": Parser(
-        lambda data: import_pacemaker(data, "it"),
-        (b"<cib><configuration><resources><primitive id='p' class='ocf'/></resources></configuration></cib>",),
+        lambda data: import_pacemaker(data, "it", installed_type),
+        (USUAL_CIB.encode(),),
         (Refused,),
         effort=5,
     ),

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import socket
+import subprocess
+
 import pytest
+from foreign_configurations import Result
 
 from quorate.api.configuration_input import read_configuration
 from quorate.importers.keepalived import import_keepalived
 from quorate.model.problems import Refused
+from quorate.model.resources.health_check import CommandCheck, read_health_check
 
 FILE = """! the router
 $IF=eth1
@@ -21,10 +26,11 @@ vrrp_script check_web {
     fall 3
     user www
 }
-vrrp_script check_disk { script "test -w /srv" }
+vrrp_script check_disk { script "test -w /srv"
+    user www }
 vrrp_instance inside
 {
-    state MASTER
+    state BACKUP
     interface $IF
     priority 150
     nopreempt
@@ -67,9 +73,12 @@ groups:
         health_check: "command:/bin/sh -c '/usr/bin/curl -f http://localhost/ && test -w /srv'"
         health_check_user: www
         health_check_interval_ms: 1000
-        health_check_timeout_ms: 2000
+        health_check_timeout_ms: 3000
         health_check_failures: 3
         restart_threshold: 0
+        restart_period_ms: 5000
+        retry_period_on_failure_ms: 5000
+        retry_repeats: true
         properties: {address: 192.0.2.10, prefix_length: 24, network: eth1}
       inside-address-2: {type: ip_address, properties: {address: 192.0.2.11, prefix_length: 24, network: eth2}}
       inside-address-3: {type: ip_address, properties: {address: "2001:db8::10", prefix_length: 128, network: eth1}}
@@ -84,7 +93,12 @@ def test_addresses_scripts_and_sync_groups_are_carried_over_and_the_rest_is_repo
     assert found == read_configuration(WANTED)[0]
     lines = FILE.splitlines()
     assert {(lines[int(one.where.split()[1]) - 1].split()[0], one.code) for one in imported.not_carried_over} == {
-        ("notification_email", "import_setting"),
+        ("notification_email", "import_mail"),
+        ("vrrp_instance", "import_majority"),
+        ("192.0.2.11/24", "import_setting"),
+        ("track_script", "import_check"),
+        ("check_disk", "import_script_timing"),
+        ("vrrp_sync_group", "import_sync_failback"),
         ("priority", "import_priorities"),
         ("notify_master", "import_notify"),
         ("virtual_server", "import_virtual_server"),
@@ -93,7 +107,47 @@ def test_addresses_scripts_and_sync_groups_are_carried_over_and_the_rest_is_repo
     assert "hunter2" not in imported.text
 
 
-@pytest.mark.parametrize("text", ["vrrp_instance a {", "}", "{", "include a\n"])
+def instance(inside: str, scripts: str = "") -> Result:
+    text = f"{scripts}\nvrrp_instance a {{\n interface eth0\n virtual_ipaddress {{ 192.0.2.1 }}\n {inside}\n}}"
+    return Result.of(import_keepalived(text, "it"))
+
+
+@pytest.mark.parametrize(
+    ("inside", "codes", "check"),
+    [
+        ("use_vmac", {"mac_address"}, None),
+        ("track_interface { eth1 }", {"track_interface"}, None),
+        ("track_script { s weight -2 }", {"weight", "check"}, "command:/bin/sh -c /bin/s"),
+        ("track_script { s weight 0 reverse }", {"setting"}, None),
+        ("track_script { unknown }", {"setting"}, None),
+        ("track_script { s\n t }", {"script_user", "check"}, "command:/bin/sh -c /bin/s"),
+    ],
+)
+def test_what_will_behave_differently_is_reported(inside: str, codes: set[str], check: str | None) -> None:
+    scripts = "vrrp_script s { script /bin/s }\n" if " s" in inside else ""
+    scripts += "vrrp_script t { script /bin/t\n user www }" if " t " in inside else ""
+    result = instance(inside, scripts)
+    assert (result.codes - {"majority"}, result.resources["a-address"].settings.get("health_check")) == (codes, check)
+
+
+def test_nopreempt_has_no_effect_with_state_master_as_in_keepalived() -> None:
+    assert instance("state MASTER\n nopreempt").configuration.groups["a"].settings == {"auto_failback_type": 1}
+    assert instance("nopreempt").configuration.groups["a"].settings == {}
+
+
+@pytest.mark.parametrize("script", ["</dev/tcp/127.0.0.1/{}", "bash -c '</dev/tcp/127.0.0.1/{}'"])
+def test_a_script_that_connects_by_the_shell_succeeds_only_while_the_port_is_open(script: str) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        result = instance(
+            "track_script { s }", f'vrrp_script s {{ script "{script.format(server.getsockname()[1])}" }}'
+        )
+        check = read_health_check(str(result.resources["a-address"].settings["health_check"]))
+        assert isinstance(check, CommandCheck)
+        assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 0
+    assert subprocess.run(check.arguments, check=False, capture_output=True).returncode != 0
+
+
+@pytest.mark.parametrize("text", ["vrrp_instance a {", "}", "{", "include a\n", 'vrrp_instance "a {}'])
 def test_other_files_are_refused(text: str) -> None:
     with pytest.raises(Refused):
         import_keepalived(text, "it")

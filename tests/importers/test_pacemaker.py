@@ -1,177 +1,250 @@
-"""A configuration of Pacemaker becomes a configuration file, and the report names every part with its line."""
+"""A configuration of Pacemaker becomes a configuration file with the same meaning, or the report says what differs."""
 
 from __future__ import annotations
 
-import re
-
 import pytest
+from foreign_configurations import USUAL_CIB, cib, clone, from_pacemaker, installed_type, primitive, values
 
 from quorate.api.configuration_input import read_configuration
 from quorate.importers.pacemaker import import_pacemaker
-from quorate.importers.report import Imported
 from quorate.model.problems import Refused
 
-CIB = """<cib validate-with="pacemaker-3.9"><configuration>
-<crm_config><cluster_property_set id="o">
-<nvpair id="o1" name="placement-strategy" value="balanced"/>
-<nvpair id="o2" name="maintenance-mode" value="true"/>
-</cluster_property_set></crm_config>
-<nodes>
-<node id="1" uname="red"><utilization id="u1"><nvpair id="u1a" name="ram" value="64"/></utilization></node>
-<node id="2" uname="blue"/><node id="3" uname="green"/>
-</nodes>
-<rsc_defaults><meta_attributes id="d"><nvpair id="d1" name="resource-stickiness" value="50"/></meta_attributes>
-</rsc_defaults>
-<resources>
-<group id="shop">
-<primitive id="shop-ip" class="ocf" provider="heartbeat" type="IPaddr2">
-<instance_attributes id="a1"><nvpair id="a1a" name="ip" value="192.0.2.9"/>
-<nvpair id="a1b" name="cidr_netmask" value="24"/>
-<nvpair id="a1c" name="nic" value="eth0:1"/><nvpair id="a1d" name="lvs_support" value="true"/>
-</instance_attributes>
-<operations><op id="p1" name="start" interval="0s" timeout="40s"/>
-<op id="p2" name="monitor" interval="10s" timeout="5s"/>
-<op id="p3" name="stop" interval="0s" timeout="1min" on-fail="fence"/></operations>
-</primitive>
-<primitive id="shop-web" class="systemd" type="nginx">
-<meta_attributes id="m1"><nvpair id="m1a" name="migration-threshold" value="3"/>
-<nvpair id="m1b" name="failure-timeout" value="2h"/></meta_attributes>
-<utilization id="u2"><nvpair id="u2a" name="ram" value="8"/></utilization>
-</primitive>
-</group>
-<primitive id="data" class="ocf" provider="heartbeat" type="Filesystem">
-<instance_attributes id="a2"><nvpair id="a2a" name="device" value="/dev/vg/data"/>
-<nvpair id="a2b" name="directory" value="/srv"/>
-<nvpair id="a2c" name="fstype" value="xfs"/></instance_attributes>
-</primitive>
-<primitive id="mail" class="ocf" provider="heartbeat" type="postfix">
-<instance_attributes id="a3"><nvpair id="a3a" name="admin_password" value="hunter2"/></instance_attributes>
-<instance_attributes id="a4"><rule id="r1" score="1"/><nvpair id="a4a" name="config_dir" value="/etc/x"/>
-</instance_attributes>
-</primitive>
-<primitive id="log" class="lsb" type="syslog"/>
-<clone id="web-clone"><primitive id="web" class="systemd" type="apache2"/></clone>
-<clone id="db-clone"><meta_attributes id="m2"><nvpair id="m2a" name="promotable" value="true"/></meta_attributes>
-<primitive id="db" class="ocf" provider="heartbeat" type="pgsqlms"/></clone>
-<primitive id="ipmi" class="stonith" type="fence_ipmilan">
-<instance_attributes id="a5"><nvpair id="a5a" name="ip" value="192.0.2.200"/>
-<nvpair id="a5b" name="password" value="hunter2"/>
-<nvpair id="a5c" name="pcmk_host_map" value="red:1;blue:2"/><nvpair id="a5d" name="pcmk_delay_max" value="5s"/>
-</instance_attributes>
-</primitive>
-</resources>
-<constraints>
-<rsc_colocation id="c1" rsc="shop" with-rsc="data" score="INFINITY"/>
-<rsc_colocation id="c2" rsc="mail" with-rsc="data" score="-INFINITY"/>
-<rsc_colocation id="c3" rsc="mail" with-rsc="db-clone" score="INFINITY"/>
-<rsc_order id="o3" first="data" then="shop"/>
-<rsc_order id="o4" first="shop" then="data"/>
-<rsc_order id="o5" first="shop" then="mail" kind="Optional"/>
-<rsc_order id="o6"><resource_set id="s1"><resource_ref id="mail"/><resource_ref id="log"/></resource_set>
-</rsc_order>
-<rsc_location id="l1" rsc="shop" node="blue" score="100"/>
-<rsc_location id="l2" rsc="mail" node="green" score="-INFINITY"/>
-<rsc_location id="l3" rsc="log"><rule id="r2" score="10">
-<date_expression id="e" operation="gt" start="2026-01-01"/></rule></rsc_location>
-<rsc_location id="l4" rsc="ipmi" node="red" score="-INFINITY"/>
-</constraints>
-<fencing-topology><fencing-level id="f1" target="red" index="2" devices="ipmi"/></fencing-topology>
-<alerts><alert id="alert-1" path="/usr/bin/tell">
-<meta_attributes id="m3"><nvpair id="m3a" name="timeout" value="15s"/></meta_attributes>
-<instance_attributes id="a6"><nvpair id="a6a" name="smtp_pass" value="hunter2"/></instance_attributes>
-<select><select_fencing/></select>
-<recipient id="to-1" value="ops@example.org"/></alert>
-<alert id="alert-2" path="/x"><meta_attributes id="m4"><nvpair id="m4a" name="enabled" value="false"/></meta_attributes>
-</alert></alerts>
-</configuration></cib>"""
-
 WANTED = """
-nodes:
-  red: {capacity: [ram=64]}
 groups:
-  data:
+  slow:
+    required_proof: fenced
     demand: [ram=8]
-    preferred_owners: [blue]
+    resources:
+      slow:
+        type: ocf:heartbeat:Delay
+        properties: {startdelay: "40"}
+  shop:
+    required_proof: fenced
+    preferred_owners: [n2]
+    auto_failback_type: 1
     anti_affinity_enforced: true
     anti_affinity_class_names: [c2]
+    depends_on: "[slow]"
     resources:
-      data: {type: file_system, properties: {device: /dev/vg/data, mount_point: /srv, file_system: xfs}}
-      shop-ip:
-        type: ip_address
-        looks_alive_poll_interval_ms: 10000
-        pending_timeout_ms: 60000
-        stop_failure_action: fence
-        properties: {address: 192.0.2.9, prefix_length: 24, network: eth0}
+      lv: {type: lvm_volume_group, properties: {volume_group: shop}}
+      data:
+        type: file_system
+        properties: {device: LABEL=shop, mount_point: /srv, file_system: xfs, options: noatime}
+        depends_on: "[lv]"
+      old:
+        type: ocf:heartbeat:nginx
+        is_alive_poll_interval_ms: 60000
+        properties: {port: "8080", monitor_depth: 10}
         depends_on: "[data]"
-      shop-web:
+      web:
         type: systemd:nginx
         restart_threshold: 2
         restart_period_ms: 7200000
         retry_period_on_failure_ms: 7200000
-        depends_on: "[shop-ip]"
-  mail:
+        pending_timeout_ms: 90000
+        stop_failure_action: fence
+        depends_on: "[old]"
+  vm:
+    required_proof: fenced
     anti_affinity_enforced: true
     anti_affinity_class_names: [c2]
-    depends_on: "[data]"
     resources:
-      mail: {type: "ocf:heartbeat:postfix", secrets: [admin_password], possible_owners: [red, blue]}
-  log:
-    depends_on: "[mail]"
+      vm:
+        type: virtual_machine
+        properties: {domain: mail, definition: /etc/libvirt/qemu/mail.xml, migrate_to: "qemu+ssh://{node}/system"}
+        possible_owners: [n1, n2]
+  db-clone:
+    required_proof: fenced
     resources:
-      log: {type: "systemd:syslog"}
+      db:
+        type: postgresql
+        standbys: 1
+        properties: {data_folder: /srv/db}
+        secrets: [replication_password]
+      ip:
+        type: ip_address
+        looks_alive_poll_interval_ms: 10000
+        pending_timeout_ms: 40000
+        properties: {address: 192.0.2.9, network: eth0}
+        depends_on: "[db]"
+  cache-clone:
+    required_proof: fenced
+    resources:
+      cache: {type: redis, acceptable_loss: any, properties: {port: 6380},
+        secrets: [password]}
+  state-clone:
+    required_proof: fenced
+    resources:
+      state:
+        type: ocf-replicated:heartbeat:Stateful
+        acceptable_loss: any
 fence_devices:
-  ipmi: {agent: fence_ipmilan, plugs: {red: 1, blue: 2}, parameters: {ip: 192.0.2.200}, secrets: [password],
-    action: reboot, level: 2}
+  pdu-level-2: {agent: fence_apc, plugs: {n1: 1}, parameters: {ip: 192.0.2.200}, secrets: [password], level: 2,
+    delay_ms: 5000}
+  pdu-level-1: {agent: fence_apc, plugs: {n2: 2, n3: 3}, parameters: {ip: 192.0.2.200}, secrets: [password],
+    delay_ms: 5000}
 alert_receivers:
-  alert-1: {way: command, target: /usr/bin/tell, user: hacluster}
+  tell: {way: command, target: /usr/bin/tell, user: hacluster}
 """
+THREE = primitive("a") + primitive("b") + primitive("c")
+DATABASE = clone("ms", primitive("state", "ocf:heartbeat:Stateful"))
 
 
-def line_of(part: str) -> str:
-    return f"line {next(number for number, line in enumerate(CIB.splitlines(), 1) if part in line)}"
+def test_groups_resources_constraints_fence_devices_and_alerts_are_carried_over() -> None:
+    result = from_pacemaker(USUAL_CIB)
+    assert result.configuration == read_configuration(WANTED)[0]
+    assert "hunter2" not in result.imported.text
+    lines = USUAL_CIB.splitlines()
+    where = {one.code: lines[int(one.where.split()[1]) - 1] for one in result.imported.not_carried_over}
+    assert ('id="c2"' in where["import_apart"], "mail.xml" in where["import_domain"]) == (True, True)
 
 
-@pytest.fixture(scope="module")
-def imported() -> Imported:
-    return import_pacemaker(CIB.encode(), "cib.xml")
+@pytest.mark.parametrize(
+    ("resource", "code", "types"),
+    [
+        (primitive("a", meta="target-role=Stopped"), "stopped", ["ocf:heartbeat:Dummy"]),
+        (primitive("a", meta="allow-migrate=true"), "migration", ["ocf:heartbeat:Dummy"]),
+        (primitive("a", given="old_spelling=1"), "parameter", ["ocf:heartbeat:Dummy"]),
+        (primitive("a", ops='<op name="monitor" interval="5" enabled="0"/>'), "setting", ["ocf:heartbeat:Dummy"]),
+        (primitive("a", ops='<op name="monitor" interval="5" role="Stopped"/>'), "monitor", ["ocf:heartbeat:Dummy"]),
+        (primitive("a", ops='<op name="monitor" interval="1ms"/>'), "value", ["ocf:heartbeat:Dummy"]),
+        (primitive("a", "ocf:heartbeat:symlink", "link=/a"), "property_missing", ["ocf:heartbeat:symlink"]),
+        (primitive("a", "ocf:nobody:has-it", "x=1"), "type_unusable", ["ocf:nobody:has-it"]),
+        (primitive("a", "systemd:postgresql"), "collective_unit", ["systemd:postgresql"]),
+        (primitive("a", "lsb:exim4"), "init_script", ["systemd:exim4"]),
+        (primitive("a", "systemd:cron") + primitive("b", "systemd:cron.service"), "twice", ["systemd:cron"]),
+        (primitive("a", "systemd:logrotate.timer"), "no_type", []),
+        (primitive("a", "ocf:pacemaker:remote"), "no_type", []),
+        (primitive("a", "os:system"), "no_type", []),
+        (clone("c", primitive("a", "ocf:linbit:drbd")), "copies", []),
+        (clone("c", primitive("a", "ocf:heartbeat:galera")), "copies", []),
+        (clone("c", primitive("a", "ocf:heartbeat:redis"), ""), "copies", []),
+        (clone("c", primitive("a", "ocf:heartbeat:redis"), "promotable=true promoted-max=2"), "copies", []),
+        (
+            clone("c", primitive("a", "ocf:heartbeat:redis", "config=/etc/a.conf")),
+            "replicated_agent",
+            ["ocf-replicated:heartbeat:redis"],
+        ),
+    ],
+    ids=lambda value: value if isinstance(value, str) and "<" not in value else "",
+)
+def test_a_resource_that_will_behave_differently_is_reported(resource: str, code: str, types: list[str]) -> None:
+    result = from_pacemaker(cib(resource))
+    assert (result.codes, [one.type for one in result.resources.values()]) == ({code}, types)
 
 
-def test_groups_resources_constraints_fence_devices_and_alerts_are_carried_over(imported: Imported) -> None:
-    found, content = read_configuration(imported.text)
-    assert not content.problems
-    assert found == read_configuration(WANTED)[0]
+def test_an_agent_outside_of_a_clone_is_not_promoted() -> None:
+    assert from_pacemaker(cib(primitive("a", "ocf:heartbeat:redis"))).resources["a"].properties == {"promote": False}
 
 
-def test_report_names_everything_that_was_not_carried_over_with_its_line(imported: Imported) -> None:
-    assert {(one.where, one.code) for one in imported.not_carried_over} == {
-        (line_of("maintenance-mode"), "import_setting"),
-        (line_of("lvs_support"), "import_setting"),
-        (line_of("admin_password"), "import_secret"),
-        (line_of('rule id="r1"'), "import_attribute_rule"),
-        (line_of("web-clone"), "import_copies"),
-        (line_of("db-clone"), "import_copies"),
-        (line_of('name="password"'), "import_secret"),
-        (line_of("pcmk_delay_max"), "import_setting"),
-        (line_of('id="c3"'), "import_constraint_unclear"),
-        (line_of('id="o4"'), "import_constraint_unclear"),
-        (line_of('rule id="r2"'), "import_attribute_rule"),
-        (line_of("alert-1"), "import_alert_data"),
-        (line_of('"timeout" value="15s"'), "import_setting"),
-        (line_of("smtp_pass"), "import_setting"),
-        (line_of("select_fencing"), "import_setting"),
-        (line_of("to-1"), "import_recipient"),
-    }
-    assert all(one.remedy for one in imported.not_carried_over)
-    assert "hunter2" not in imported.text
+def test_an_attribute_that_one_resource_can_use_is_still_reported_for_another_one() -> None:
+    machine = primitive("vm", "ocf:heartbeat:VirtualDomain", "config=/vm.xml")
+    group = f'<group id="g">{values("meta_attributes", "allow-migrate=true")}{primitive("a")}{machine}</group>'
+    assert from_pacemaker(cib(group)).codes == {"domain", "migration"}
 
 
-def test_every_element_with_a_meaning_is_in_the_report(imported: Imported) -> None:
-    reported = {f"line {one.line}" for one in (*imported.carried_over, *imported.not_needed)}
-    reported |= {one.where for one in imported.not_carried_over}
-    told = re.compile(r"<(node|primitive|group|clone|op|rsc_\w+|fencing-level|alert) |name=\"(?!ram|ip|device|dir|fst)")
-    lines = {f"line {number}" for number, line in enumerate(CIB.splitlines(), 1) if told.search(line)}
-    in_an_object = {line_of(part) for part in ("cidr_netmask", "pcmk_host_map", 'id="db"', "promotable")}
-    assert lines - in_an_object <= reported
+def test_the_first_value_with_the_highest_score_wins() -> None:
+    first, second = values("instance_attributes", "state=/1 fake=1"), values("instance_attributes", "state=/2")
+    best = values("instance_attributes", "fake=3").replace(">", ' score="5">', 1)
+    result = from_pacemaker(cib(primitive("a").replace("<operations>", f"{first}{second}{best}<operations>")))
+    assert (result.resources["a"].properties, result.codes) == ({"state": "/1", "fake": "3"}, set())
+
+
+def test_resources_whose_names_become_equal_stay_apart() -> None:
+    result = from_pacemaker(cib(primitive("a:0") + primitive("a-0") + primitive("A-0")))
+    assert [*result.resources] == [*result.configuration.groups] == ["a-0", "a-0-2", "A-0-3"]
+
+
+def test_passwords_are_not_in_the_file_or_the_report() -> None:
+    alert = f'<alerts><alert id="x" path="/x">{values("instance_attributes", "url=hunter2")}</alert></alerts>'
+    database = primitive("a", "ocf:heartbeat:mysql", "test_passwd=hunter2 other_password=hunter2", "token=hunter2")
+    result = from_pacemaker(cib(database + primitive("b", "ocf:x:y", "Passwd=hunter2"), more=alert))
+    assert (result.resources["a"].secrets, result.resources["b"].secrets) == (("test_passwd",), ("Passwd",))
+    assert "hunter2" not in repr(result.imported)
+
+
+def members(*ids: str, options: str = "") -> str:
+    return f"<resource_set {options}>" + "".join(f'<resource_ref id="{own}"/>' for own in ids) + "</resource_set>"
+
+
+@pytest.mark.parametrize(
+    "constraint",
+    [
+        '<rsc_colocation rsc="a" with-rsc="b" score="INFINITY" node-attribute="site"/>',
+        '<rsc_colocation rsc="a" with-rsc="ms" score="INFINITY"/>',
+        '<rsc_colocation rsc="a" with-rsc="ms" with-rsc-role="Unpromoted" score="INFINITY"/>',
+        '<rsc_colocation score="INFINITY">' + members("a", "b", options='sequential="false"') + "</rsc_colocation>",
+        '<rsc_order first="a" then="b" then-action="stop"/>',
+        '<rsc_order first="a" then="b" first-action="stop" symmetrical="false"/>',
+        '<rsc_order first="a" then="b" kind="Serialize"/>',
+        '<rsc_order first="ms" then="b"/>',
+        "<rsc_order>" + members("a", "b", options='require-all="false"') + members("c") + "</rsc_order>",
+        '<rsc_location rsc="ms" role="Promoted" node="n1" score="-INFINITY"/>',
+        '<rsc_location rsc-pattern=".*" node="n1" score="-INFINITY"/>',
+    ],
+)
+def test_a_constraint_without_an_equal_is_reported_and_changes_nothing(constraint: str) -> None:
+    result, without = from_pacemaker(cib(THREE + DATABASE, constraint)), from_pacemaker(cib(THREE + DATABASE))
+    assert (result.codes - without.codes, result.configuration) == ({"constraint_form"}, without.configuration)
+
+
+@pytest.mark.parametrize(
+    ("constraints", "codes"),
+    [
+        ('<rsc_order first="a" then="b"/>', {"group_order"}),
+        ('<rsc_order first="a" then="b"/><rsc_order first="b" then="a"/>', {"group_order", "circle"}),
+        ('<rsc_order first="a" then="b" symmetrical="false"/>', {"group_order", "one_way"}),
+        ('<rsc_order first="a" then="gone"/>', {"constraint_unclear"}),
+        ('<rsc_colocation rsc="a" with-rsc="b" score="100"/>', {"score"}),
+        ('<rsc_location rsc="a" node="guest" score="1"/>', {"constraint_unclear"}),
+        ('<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>', {"attribute_rule"}),
+        ("".join(f'<rsc_location rsc="a" node="n{n}" score="-INFINITY"/>' for n in "123"), {"nowhere"}),
+        ("".join(f'<rsc_location rsc="a" node="n{n}" score="9"/>' for n in "12"), {"failback"}),
+    ],
+)
+def test_a_constraint_whose_meaning_changes_is_reported(constraints: str, codes: set[str]) -> None:
+    assert from_pacemaker(cib(THREE, constraints)).codes == codes
+
+
+def test_resources_that_are_apart_cannot_also_be_together_by_way_of_a_third() -> None:
+    scores = {"ab": "-INFINITY", "ac": "INFINITY", "bc": "INFINITY"}
+    found = "".join(f'<rsc_colocation rsc="{two[0]}" with-rsc="{two[1]}" score="{s}"/>' for two, s in scores.items())
+    result = from_pacemaker(cib(THREE, found))
+    assert ([group.settings for group in result.configuration.groups.values()], result.codes) == (
+        [{}],
+        {"constraint_form"},
+    )
+
+
+def test_a_ban_that_takes_a_replica_away_by_way_of_a_colocation_is_reported() -> None:
+    together = '<rsc_colocation rsc="a" with-rsc="ms" with-rsc-role="Master" score="INFINITY"/>'
+    result = from_pacemaker(cib(THREE + DATABASE, together + '<rsc_location rsc="a" node="n3" score="-INFINITY"/>'))
+    assert result.codes == {"replicated_agent", "fewer_replicas"}
+
+
+def test_an_order_of_stops_is_the_reverse_order_of_starts() -> None:
+    group = f'<group id="g">{values("meta_attributes", "ordered=false")}{THREE}</group>'
+    orders = '<rsc_order first="a" then="b" first-action="stop"/><rsc_order first="a" then="c" kind="Optional"/>'
+    result = from_pacemaker(cib(group, orders))
+    found = {name: (one.depends_on, one.starts_after) for name, one in result.resources.items()}
+    assert (found, result.codes) == ({"a": ("[b]", ()), "b": ("", ()), "c": ("", ("a",))}, set())
+
+
+@pytest.mark.parametrize(
+    ("options", "scores", "owners"),
+    [("", {"n1": -5}, ("n2", "n3")), ("symmetric-cluster=false", {"n1": 0, "n3": 0}, ("n1", "n3"))],
+)
+def test_a_resource_may_run_only_where_pacemaker_would_start_it(
+    options: str, scores: dict[str, int], owners: tuple[str, ...]
+) -> None:
+    found = "".join(f'<rsc_location rsc="a" node="{node}" score="{score}"/>' for node, score in scores.items())
+    result = from_pacemaker(cib(primitive("a"), found, options))
+    assert (result.resources["a"].possible_owners, result.codes) == (owners, set())
+
+
+def test_a_cluster_of_two_nodes_is_told_to_add_a_witness() -> None:
+    result = from_pacemaker(cib(THREE, options="no-quorum-policy=ignore stonith-enabled=false", nodes="n1 n2"))
+    assert result.codes == {"witness", "quorum_policy", "proof_needed"}
 
 
 @pytest.mark.parametrize(
@@ -185,5 +258,5 @@ def test_every_element_with_a_meaning_is_in_the_report(imported: Imported) -> No
 )
 def test_other_files_and_dangerous_xml_are_refused(data: bytes, code: str) -> None:
     with pytest.raises(Refused) as caught:
-        import_pacemaker(data, "it")
+        import_pacemaker(data, "it", installed_type)
     assert [one.code for one in caught.value.problems] == [code]

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import itertools
 import re
+from collections import Counter
+from collections.abc import Callable
 from typing import Final
 
-from quorate.importers.report import ImportReport
+from quorate.importers.report import ImportReport, Part
 from quorate.model.base import MutableState, field
 from quorate.schema.configuration import GroupEntry, ResourceEntry, Settings
 
-ALWAYS: Final = 1_000_000
-"""The score that means always in Pacemaker (INFINITY)."""
 _UNUSABLE: Final = re.compile(r"[^A-Za-z0-9._-]+")
-_TIME: Final = re.compile(r"(?:PT)?([0-9]{1,9})(?:\.[0-9]+)?\s*(us|usec|ms|msec|s|sec|m|min|h|hr)?", re.IGNORECASE)
+_TIME: Final = re.compile(
+    r"(?:PT)?([0-9]{1,9}(?:\.[0-9]{1,9})?)\s*(ms|msec|s|sec|m|min|h|hr)?", re.IGNORECASE | re.ASCII
+)
 _UNIT_MS: Final = {
     "ms": 1,
     "msec": 1,
@@ -39,6 +42,8 @@ class DraftResource(MutableState):
 class DraftGroup(MutableState):
     """A group whose members, nodes and dependencies are still being collected."""
 
+    source: Part
+    """The part of the source at which the report says what concerns the whole group."""
     members: list[str] = []
     settings: Settings = {}
     scores: dict[str, int] = {}
@@ -46,24 +51,45 @@ class DraftGroup(MutableState):
     stickiness: int = 0
     """How much the group prefers to stay where it is, on the same scale as `scores`."""
     banned: set[str] = set()
+    demand: Counter[str] = field(default_factory=Counter)
     waits_for: list[str] = []
     classes: dict[str, list[str]] = {}
     """The affinity and anti-affinity classes, by the names of their settings."""
 
 
+class Names:
+    """Gives names to the objects of one kind. Names that differ in the source differ in the result, too."""
+
+    def __init__(self) -> None:
+        self._given: set[str] = set()
+
+    def new(self, wanted: str) -> str:
+        """Return a name that Quorate accepts, and that no other object has, whatever its case."""
+        base = usable_name(wanted)
+        names = itertools.chain([base], (f"{base[:55]}-{number}" for number in itertools.count(2)))
+        name = next(name for name in names if name.casefold() not in self._given)
+        self._given.add(name.casefold())
+        return name
+
+
 class Drafts(MutableState):
     """All resources and groups of the new configuration."""
 
-    report: ImportReport = field(default_factory=ImportReport)
+    report: ImportReport
     resources: dict[str, DraftResource] = {}
     groups: dict[str, DraftGroup] = {}
+    resource_names: Names = field(default_factory=Names)
+    group_names: Names = field(default_factory=Names)
 
     def group_of(self, resource: str) -> str:
         """Return the name of the group that has the resource."""
         return next(name for name, group in self.groups.items() if resource in group.members)
 
     def merge(self, group: str, into: str) -> None:
-        """Put everything of a group into another one, because the two must run on the same node."""
+        """Put everything of a group into another one, because the two must run on the same node.
+
+        Groups get their classes, and the groups that they wait for, only after the last merge.
+        """
         if group == into:
             return
         gone, left = self.groups.pop(group), self.groups[into]
@@ -71,37 +97,26 @@ class Drafts(MutableState):
         left.settings = gone.settings | left.settings
         left.banned |= gone.banned
         left.stickiness += gone.stickiness
+        left.demand.update(gone.demand)
         for node, score in gone.scores.items():
             left.scores[node] = left.scores.get(node, 0) + score
-        for name, classes in gone.classes.items():
-            left.classes.setdefault(name, []).extend(classes)
-        left.waits_for += gone.waits_for
-        for other in self.groups.values():
-            other.waits_for = [into if name == group else name for name in other.waits_for]
 
     def needs(self, resource: str, other: str) -> bool:
         """Return True if a resource depends on another one, directly or through others."""
-        waiting, seen = [resource], set[str]()
-        while waiting:
-            at = waiting.pop()
-            if at == other:
-                return True
-            if at not in seen:
-                seen.add(at)
-                waiting += [*self.resources[at].depends_on, *self.resources[at].starts_after]
-        return False
+        return _reaches(resource, other, lambda at: [*self.resources[at].depends_on, *self.resources[at].starts_after])
+
+    def waits(self, group: str, other: str) -> bool:
+        """Return True if a group waits for another one, directly or through others."""
+        return _reaches(group, other, lambda at: self.groups[at].waits_for)
 
     def entries(self, nodes: list[str]) -> dict[str, GroupEntry]:
         """Return the groups as a configuration file has them. `nodes` has the names of all nodes."""
-        return {name: self._entry(name, group, nodes) for name, group in self.groups.items() if group.members}
+        return {name: self._entry(group, nodes) for name, group in self.groups.items()}
 
-    def _entry(self, name: str, group: DraftGroup, nodes: list[str]) -> GroupEntry:
+    def _entry(self, group: DraftGroup, nodes: list[str]) -> GroupEntry:
         settings: Settings = dict(group.settings)
-        preferred = sorted((n for n, score in group.scores.items() if score > 0), key=lambda n: -group.scores[n])
-        if preferred:
-            settings["preferred_owners"] = [*preferred]
-            if group.scores[preferred[0]] > group.stickiness:
-                settings["auto_failback_type"] = 1
+        if group.demand:
+            settings["demand"] = [f"{name}={amount}" for name, amount in group.demand.items()]
         settings |= {setting: [*dict.fromkeys(classes)] for setting, classes in group.classes.items()}
         owners = tuple(node for node in nodes if node not in group.banned) if group.banned else ()
         resources = {
@@ -117,10 +132,22 @@ class Drafts(MutableState):
             for member in group.members
             for one in (self.resources[member],)
         }
-        waits_for = dict.fromkeys(other for other in group.waits_for if other != name and other in self.groups)
+        waits_for = dict.fromkeys(group.waits_for)
         return GroupEntry(
             settings=settings, resources=resources, depends_on=" and ".join(f"[{other}]" for other in waits_for)
         )
+
+
+def _reaches(start: str, goal: str, following: Callable[[str], list[str]]) -> bool:
+    waiting, seen = [start], set[str]()
+    while waiting:
+        at = waiting.pop()
+        if at == goal:
+            return True
+        if at not in seen:
+            seen.add(at)
+            waiting += following(at)
+    return False
 
 
 def usable_name(name: str) -> str:
@@ -131,6 +158,9 @@ def usable_name(name: str) -> str:
 def milliseconds(text: str) -> int | None:
     """Return a time such as `20s`, `2min` or `30` (seconds) in milliseconds. Return None for other texts."""
     found = _TIME.fullmatch(text.strip())
-    if found is None or (found[2] or "").lower() in {"us", "usec"}:
-        return None
-    return int(found[1]) * _UNIT_MS[(found[2] or "s").lower()]
+    return round(float(found[1]) * _UNIT_MS[(found[2] or "s").lower()]) if found else None
+
+
+def whole_number(text: str) -> int | None:
+    """Return a number without a sign. Return None for other texts."""
+    return int(text) if re.fullmatch(r"[0-9]{1,15}", text) else None

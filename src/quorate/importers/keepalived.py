@@ -7,33 +7,30 @@ instances always run together. A script that keepalived tracks becomes the healt
 from __future__ import annotations
 
 import ipaddress
-import shlex
 from typing import Final
 
-from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, milliseconds, usable_name
+from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, milliseconds
+from quorate.importers.keepalived_checks import health_check
 from quorate.importers.keepalived_tree import Statement, read_statements
-from quorate.importers.report import Imported
+from quorate.importers.report import Imported, ImportReport
 from quorate.model.problems import Refused, error, warning
 from quorate.schema.configuration import Configuration, Settings
 
-ADDRESSES: Final = ("virtual_ipaddress", "virtual_ipaddress_excluded")
 NOTIFY: Final = {"notify", "notify_master", "notify_backup", "notify_fault", "notify_stop", "notify_deleted"}
-UNNEEDED: Final = {
-    *("state", "virtual_router_id", "advert_int", "authentication", "version", "unicast_src_ip", "unicast_peer"),
-    *("mcast_src_ip", "garp_master_delay", "garp_master_refresh", "garp_master_repeat", "garp_master_refresh_repeat"),
-    *("track_interface", "dont_track_primary", "use_vmac", "vmac_xmit_base", "strict_mode", "accept", "native_ipv6"),
-    *(
-        "router_id",
-        "vrrp_skip_check_adv_addr",
-        "vrrp_strict",
-        "vrrp_garp_interval",
-        "vrrp_gna_interval",
-        "vrrp_version",
-    ),
-    *("enable_script_security", "script_user", "max_auto_priority", "vrrp_mcast_group4", "vrrp_mcast_group6", "lvs_id"),
+MAIL: Final = {"notification_email", "notification_email_from", "smtp_server", "smtp_connect_timeout", "smtp_alert"}
+PROTOCOL_VALUES: Final = {
+    *("virtual_router_id", "advert_int", "version", "unicast_src_ip", "mcast_src_ip", "auth_type", "auth_pass"),
+    *("garp_master_delay", "garp_master_refresh", "garp_master_repeat", "garp_master_refresh_repeat", "router_id"),
+    *("vrrp_garp_interval", "vrrp_gna_interval", "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "lvs_id"),
+    "max_auto_priority",
 }
-"""Statements about the protocol of keepalived. Nodes of Quorate watch each other in their own way."""
-SHELL: Final = "command:/bin/sh -c "
+"""Statements with one value that concern only the protocol of keepalived. Nodes of Quorate have their own."""
+PROTOCOL_FLAGS: Final = {
+    *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security"),
+}
+"""Such statements without a value."""
+MOST_DELAY_S: Final = 1000
+"""The largest preempt_delay that keepalived allows."""
 
 
 def import_keepalived(text: str, name: str) -> Imported:
@@ -41,131 +38,141 @@ def import_keepalived(text: str, name: str) -> Imported:
 
     `name` is the name of the file.
     """
-    root, drafts = read_statements(text), Drafts()
-    report = drafts.report
-    scripts = {one.value: one for one in root.all("vrrp_script")}
-    instances = root.all("vrrp_instance")
-    tracked = {name for instance in instances for name in _tracked(instance)}
-    user = next((one.text("script_user").partition(" ")[0] for one in root.all("global_defs")), "")
-    for instance in instances:
-        _instance(drafts, instance, scripts, user or "root")
+    root = read_statements(text)
+    report = ImportReport(root)
+    drafts, instances = Drafts(report), root.all("vrrp_instance")
+    scripts = {one.take(): one for one in root.all("vrrp_script")}
+    user = "root"
+    for one in root.entries("global_defs"):
+        if one.name == "script_user" and one.take():
+            user = one.take()
+            report.carried(one, "health_check_user")
+        else:
+            _report_other(report, one)
+    groups = {one.take(): group for one in instances if (group := _add_instance(drafts, one, scripts, user))}
     for sync in root.all("vrrp_sync_group"):
-        _sync_group(drafts, sync)
-    for other in root.inside:
-        match other.name:
-            case "vrrp_instance" | "vrrp_sync_group":
-                pass
-            case "vrrp_script":
-                if other.value not in tracked:
-                    report.unneeded(other.line, f"vrrp_script {other.value}, which nothing tracks")
-            case "global_defs":
-                _settings(drafts, other, "keepalived")
-            case "virtual_server" | "virtual_server_group":
-                report.left_out(other.line, warning("import_virtual_server", name=f"{other.name} {other.value}"))
-            case "include":
-                report.left_out(other.line, warning("import_include", files=other.value))
-            case _:
-                setting = warning("import_setting", setting=" ".join(other.words), name="keepalived")
-                report.left_out(other.line, setting)
+        _add_sync_group(drafts, sync, groups)
+    for other in root.all("virtual_server", "virtual_server_group"):
+        report.left_out(other, warning("import_virtual_server", name=other.title))
+    for other in root.all("include"):
+        report.left_out(other, warning("import_include", files=other.take()))
     if not instances:
-        raise Refused([error("import_no_instances"), *(problem for _, problem in report.problems)])
+        raise Refused([error("import_no_instances"), *report.problems()])
+    report.differs(instances[0], warning("import_majority"))
     return report.finish(Configuration(groups=drafts.entries([])), name)
 
 
-def _instance(drafts: Drafts, instance: Statement, scripts: dict[str, Statement], user: str) -> None:
-    """Add a group with the addresses of an instance."""
-    name, report = usable_name(instance.value), drafts.report
-    group = drafts.groups[name] = DraftGroup()
-    addresses = [one for block in instance.all(*ADDRESSES) for one in block.inside]
-    checks = [scripts[own] for own in _tracked(instance) if own in scripts]
-    for number, address in enumerate(addresses, 1):
-        resource = f"{name}-address" + (f"-{number}" if number > 1 else "")
-        drafts.resources[resource] = DraftResource("ip_address", _address(address, instance.text("interface")))
+def _add_instance(drafts: Drafts, instance: Statement, scripts: dict[str, Statement], user: str) -> str:
+    """Add a group with the addresses of an instance, and return its name. Return "" if there is no address."""
+    report, interface = drafts.report, instance.last("interface")
+    device = interface.take() if interface is not None else ""
+    entries = instance.entries("virtual_ipaddress", "virtual_ipaddress_excluded")
+    addresses = [(one, properties) for one in entries if (properties := _address(one, device))]
+    if not addresses:
+        report.left_out(instance, warning("import_constraint_unclear", name=instance.title, missing="an address"))
+        return ""
+    name = drafts.group_names.new(instance.take())
+    group = drafts.groups[name] = DraftGroup(instance, settings=_failback(report, instance, name))
+    report.carried(instance, f"group {name}")
+    for address, properties in addresses:
+        resource = drafts.resource_names.new(f"{name}-address")
+        drafts.resources[resource] = DraftResource("ip_address", properties)
         group.members.append(resource)
-        report.carried(address.line, f"address {address.name}", f"resource {resource} in group {name}")
-    if group.members and checks:
-        drafts.resources[group.members[0]].settings = _health_check(drafts, checks, group.members[0], user)
-    if not instance.all("nopreempt"):
-        group.settings["auto_failback_type"] = 1
-    delay_ms = milliseconds(instance.text("preempt_delay"))
-    if delay_ms:
-        group.settings["failback_stable_s"] = delay_ms // 1000
-    report.carried(instance.line, f"vrrp_instance {instance.value}", f"group {name}")
-    _settings(drafts, instance, name)
+        report.carried(address, f"resource {resource} in group {name}")
+    first = group.members[0]
+    drafts.resources[first].settings = health_check(report, instance.entries("track_script"), scripts, user, first)
+    # An address fails if its interface loses its link. Nothing watches other interfaces.
+    watched = [properties.get("network") for _, properties in addresses]
+    tracked = [(one, one.name) for one in instance.entries("track_interface")]
+    for statement, card in [*tracked, *([(interface, device)] if interface is not None else [])]:
+        if card in watched:
+            statement.accept()
+        else:
+            report.left_out(statement, warning("import_track_interface", interface=card, name=name))
+    for one in (*instance.inside, *instance.entries("authentication")):
+        _report_other(report, one)
+    for peer in instance.entries("unicast_peer"):
+        if _read_address(peer.name) is not None:
+            report.unneeded(peer)
+    return name
+
+
+def _read_address(text: str) -> ipaddress.IPv4Interface | ipaddress.IPv6Interface | None:
+    try:
+        return ipaddress.ip_interface(text)
+    except ValueError:
+        return None
 
 
 def _address(statement: Statement, interface: str) -> Settings:
-    """Return the properties of an address. Without a prefix, keepalived uses the address alone."""
-    address, _, prefix = statement.name.partition("/")
-    words = statement.words
-    device = words[words.index("dev") + 1] if "dev" in words[:-1] else interface
-    try:
-        length = int(prefix) if prefix.isdigit() else ipaddress.ip_address(address).max_prefixlen
-    except ValueError:
-        length = 32  # the text is no address, and `quorate apply` reports it with its line
-    found: Settings = {"address": address, "prefix_length": length}
+    """Return the properties of an address, or nothing. Without a prefix, keepalived uses the address alone."""
+    address = _read_address(statement.name)
+    if address is None:
+        return {}
+    device = statement.take_after("dev") or interface
+    found: Settings = {"address": str(address.ip), "prefix_length": address.network.prefixlen}
     return found | ({"network": device} if device else {})
 
 
-def _health_check(drafts: Drafts, checks: list[Statement], resource: str, user: str) -> Settings:
-    """Return the settings that run the tracked scripts. After a failure, the group moves at once, as in keepalived."""
-    commands = [check.text("script") for check in checks]
-    interval_ms = min(milliseconds(check.text("interval")) or 1000 for check in checks)
-    limit_ms = max(milliseconds(check.text("timeout")) or interval_ms for check in checks)
-    for check in checks:
-        drafts.report.carried(check.line, f"vrrp_script {check.value}", f"health_check of resource {resource}")
-        for one in check.all("weight", "rise", "init_fail"):
-            if one.value not in {"0", "1"}:
-                setting = warning("import_setting", setting=" ".join(one.words), name=f"vrrp_script {check.value}")
-                drafts.report.left_out(one.line, setting)
-    failures = [int(check.text("fall")) for check in checks if check.text("fall").isdigit()]
-    return {
-        "health_check": SHELL + shlex.quote(" && ".join(commands)),
-        "health_check_user": next((check.text("user") for check in checks if check.text("user")), user).partition(" ")[
-            0
-        ],
-        "health_check_interval_ms": interval_ms,
-        "health_check_timeout_ms": limit_ms,
-        "health_check_failures": max(failures, default=1),
-        "restart_threshold": 0,
-    }
+def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
+    """Return the settings that say when the group returns to a better node."""
+    state, stays, delay = instance.last("state"), instance.last("nopreempt"), instance.last("preempt_delay")
+    role = state.take() if state is not None else "BACKUP"
+    if state is not None and role in {"MASTER", "BACKUP"}:
+        report.unneeded(state)
+    if role == "MASTER":
+        for ignored in filter(None, (stays, delay)):
+            report.unused(ignored, "which keepalived ignores with state MASTER")
+        return {"auto_failback_type": 1}
+    if stays is not None:
+        report.carried(stays, f"group {name} has no failback")
+        return {}
+    settings: Settings = {"auto_failback_type": 1}
+    delay_ms = milliseconds(delay.take()) if delay is not None else None
+    if delay is not None and delay_ms is not None and delay_ms <= MOST_DELAY_S * 1000:
+        settings["failback_stable_s"] = delay_ms // 1000
+        report.carried(delay, f"failback_stable_s of group {name}")
+    return settings
 
 
-def _tracked(instance: Statement) -> list[str]:
-    """Return the names of the scripts that an instance tracks."""
-    return [one.name for block in instance.all("track_script") for one in block.inside]
-
-
-def _sync_group(drafts: Drafts, sync: Statement) -> None:
-    """Put the groups of all instances in a sync group together."""
-    name, report = usable_name(sync.value), drafts.report
-    members = [usable_name(word) for block in sync.all("group") for one in block.inside for word in one.words]
-    known = [member for member in members if member in drafts.groups]
-    if not known:
-        problem = warning("import_constraint_unclear", name=f"vrrp_sync_group {sync.value}", missing="its instances")
-        report.left_out(sync.line, problem)
+def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str]) -> None:
+    """Put the groups of all instances in a sync group together. `groups` has their names, by those of the instances."""
+    report, members = drafts.report, list[str]()
+    for entry in sync.entries("group"):
+        entry.accept()
+        for instance in entry.take_all():
+            if instance in groups:
+                members.append(groups.pop(instance))  # keepalived allows an instance in one sync group only
+            else:
+                report.differs(entry, warning("import_setting", setting=f"the member {instance}", name=sync.title))
+    if not members:
+        report.left_out(sync, warning("import_constraint_unclear", name=sync.title, missing="its instances"))
         return
-    if name not in drafts.groups:
-        drafts.groups[name] = DraftGroup()
-    for member in known:
+    name = drafts.group_names.new(sync.take())
+    if any(drafts.groups[member].settings != drafts.groups[members[0]].settings for member in members):
+        report.differs(sync, warning("import_sync_failback", name=name))
+    drafts.groups[name] = DraftGroup(sync)
+    for member in members:
         drafts.merge(member, name)
-    report.carried(sync.line, f"vrrp_sync_group {sync.value}", f"group {name} with the addresses of {', '.join(known)}")
-    _settings(drafts, sync, name)
+    report.carried(sync, f"group {name} with the addresses of {', '.join(members)}")
+    for one in sync.inside:
+        _report_other(report, one)
 
 
-def _settings(drafts: Drafts, block: Statement, name: str) -> None:
-    """Report the other statements of a block."""
-    for one in block.inside:
-        what = " ".join(one.words)
-        if one.name in {*ADDRESSES, "group", "track_script", "interface"}:
-            continue
-        if one.name in {"nopreempt", "preempt_delay"}:
-            drafts.report.carried(one.line, what, f"failback of group {name}")
-        elif one.name == "priority":
-            drafts.report.left_out(one.line, warning("import_priorities", name=name))
-        elif one.name in NOTIFY:
-            drafts.report.left_out(one.line, warning("import_notify", setting=one.name, name=name))
-        elif one.name in UNNEEDED:
-            drafts.report.unneeded(one.line, f"{one.name} of {name}")
-        else:
-            drafts.report.left_out(one.line, warning("import_setting", setting=what, name=name))
+def _report_other(report: ImportReport, statement: Statement) -> None:
+    """Report a statement that is not needed, or for which there is better advice than for unknown statements."""
+    name = statement.holder
+    if statement.name in PROTOCOL_VALUES:
+        statement.take()
+        report.unneeded(statement)
+    elif statement.name in PROTOCOL_FLAGS:
+        report.unneeded(statement)
+    elif statement.name == "priority":
+        statement.take()
+        report.differs(statement, warning("import_priorities", name=name))
+    elif statement.name in NOTIFY:
+        report.left_out(statement, warning("import_notify", setting=statement.name, name=name))
+    elif statement.name in MAIL:
+        report.left_out(statement, warning("import_mail", setting=statement.name))
+    elif statement.name == "use_vmac":
+        report.left_out(statement, warning("import_mac_address", name=name))

@@ -3,48 +3,90 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorate.model.base import MutableState
+from quorate.importers.report import Tracked
 from quorate.model.problems import Refused, error
 
 MAX_DEPTH: Final = 20
 """The largest depth of blocks in each other. keepalived itself has at most 5."""
-_TOKEN: Final = re.compile(r'"[^"\n]*"|\'[^\'\n]*\'|[{}]|[^\s{}"\']+')
+_TOKEN: Final = re.compile(r'"[^"\n]*"|\'[^\'\n]*\'|[{}]|[^\s{}"\']+|["\']')
 _VARIABLE: Final = re.compile(r"\$(\w+)=(.*)")
 _USE: Final = re.compile(r"\$\{?(\w+)\}?")
 
 
-class Statement(MutableState):
-    """One statement: its words, and the statements in its block."""
+class Statement(Tracked):
+    """One statement: its words, and the statements in its block. It remembers which words the importer has taken."""
 
-    words: list[str]
-    line: int
-    inside: list[Statement] = []
+    def __init__(self, name: str, line: int, parent: Statement | None = None) -> None:
+        super().__init__(line)
+        self.name, self.parent = name, parent
+        self.words: list[str] = []
+        """The words after the name."""
+        self.inside: list[Statement] = []
+        self._taken: set[int] = set()
 
-    @property
-    def name(self) -> str:
-        """Return the first word."""
-        return self.words[0]
+    def take(self) -> str:
+        """Return the first word after the name, or an empty text. The caller must handle every value."""
+        self._taken.add(0)
+        return next(iter(self.words), "")
 
-    @property
-    def value(self) -> str:
-        """Return the words after the first one."""
-        return " ".join(self.words[1:])
+    def take_after(self, keyword: str) -> str:
+        """Return the word after a keyword, such as `eth0` in `dev eth0`, or an empty text."""
+        if keyword not in self.words[:-1]:
+            return ""
+        place = self.words.index(keyword)
+        self._taken |= {place, place + 1}
+        return self.words[place + 1]
+
+    def take_all(self) -> list[str]:
+        """Return the name and all words, for a statement that is a list."""
+        self._taken.update(range(len(self.words)))
+        return [self.name, *self.words]
 
     def all(self, *names: str) -> list[Statement]:
         """Return the statements in the block with one of these names."""
         return [one for one in self.inside if one.name in names]
 
-    def text(self, name: str) -> str:
-        """Return the value of the last statement with this name, or an empty text."""
-        return next((one.value for one in reversed(self.inside) if one.name == name), "")
+    def last(self, name: str) -> Statement | None:
+        """Return the last statement in the block with this name."""
+        return next(reversed(self.all(name)), None)
+
+    def entries(self, *names: str) -> list[Statement]:
+        """Return the statements in all blocks with one of these names. The blocks mean nothing by themselves."""
+        for block in self.all(*names):
+            block.accept()
+        return [one for block in self.all(*names) for one in block.inside]
+
+    @property
+    def title(self) -> str:
+        """The words of the statement."""
+        return _shown([self.name, *self.words])
+
+    @property
+    def holder(self) -> str:
+        """The title of the block around the statement."""
+        return self.parent.title if self.parent is not None and self.parent.name else "keepalived"
+
+    def parts(self) -> Sequence[Statement]:
+        """Return the statements in the block."""
+        return self.inside
+
+    def unread_details(self) -> list[str]:
+        """Return the words that nobody has taken, as one text."""
+        rest = [word for place, word in enumerate(self.words) if place not in self._taken]
+        return [_shown(rest)] if rest else []
+
+
+def _shown(words: list[str]) -> str:
+    """Return the words up to `auth_pass`, after which a password stands."""
+    return " ".join(words[: words.index("auth_pass") + 1] if "auth_pass" in words else words)
 
 
 def read_statements(text: str) -> Statement:
     """Return a statement without words that contains the whole file. Raise Refused if brackets do not match."""
-    root = Statement([""], 0)
+    root = Statement("", 0)
     blocks, variables = [root], dict[str, str]()
     for number, line in _lines(text):
         found = _VARIABLE.fullmatch(line)
@@ -54,6 +96,8 @@ def read_statements(text: str) -> Statement:
         line = _USE.sub(lambda use: variables.get(use[1], use[0]), line)
         current: Statement | None = None
         for word in _TOKEN.findall(line):
+            if word in {'"', "'"}:
+                raise _wrong(number, "a quotation mark has no partner")
             if word == "{":
                 # The bracket can stand on the line after the name of its block.
                 opened = current or (blocks[-1].inside[-1] if blocks[-1].inside else None)
@@ -67,13 +111,18 @@ def read_statements(text: str) -> Statement:
                 blocks.pop()
                 current = None
             elif current is None:
-                current = Statement([word.strip("\"'")], number)
+                current = Statement(_unquoted(word), number, blocks[-1])
                 blocks[-1].inside.append(current)
             else:
-                current.words.append(word.strip("\"'"))
+                current.words.append(_unquoted(word))
     if len(blocks) > 1:
         raise _wrong(blocks[-1].line, "this block does not end")
     return root
+
+
+def _unquoted(word: str) -> str:
+    """Return a word without the quotation marks around it. Other marks inside them belong to the word."""
+    return word[1:-1] if word[0] in "\"'" else word
 
 
 def _wrong(line: int, problem: str) -> Refused:

@@ -9,111 +9,145 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.importers.cib_tree import Element, read_cib
-from quorate.importers.drafts import DraftGroup, Drafts, usable_name
+from quorate.importers.cib_values import pairs
+from quorate.importers.drafts import DraftGroup, Drafts, milliseconds
 from quorate.importers.pacemaker_alerts import alert_receivers
-from quorate.importers.pacemaker_constraints import add_constraints
+from quorate.importers.pacemaker_cluster import add_proof, is_opt_in, read_nodes, read_options, uses_amounts
+from quorate.importers.pacemaker_constraints import Member, Members, add_colocations, add_orders
 from quorate.importers.pacemaker_fencing import fence_devices
-from quorate.importers.pacemaker_resources import Defaults, pairs, read_primitive
-from quorate.importers.report import Imported
+from quorate.importers.pacemaker_locations import add_locations, choose_owners
+from quorate.importers.pacemaker_primitives import Primitive
+from quorate.importers.pacemaker_resources import add_meta, add_operations, read_amounts
+from quorate.importers.pacemaker_types import FindType, NewResource, new_replicated, new_resource
+from quorate.importers.report import Imported, ImportReport
 from quorate.model.problems import warning
-from quorate.schema.configuration import Configuration, Settings
+from quorate.model.resources.resource_type import Characteristic
+from quorate.schema.configuration import Configuration
 
-UNNEEDED_OPTIONS: Final = {
-    *("dc-version", "cluster-infrastructure", "cluster-name", "have-watchdog", "last-lrm-refresh", "stonith-enabled"),
-    *("cluster-recheck-interval", "expected-quorum-votes", "no-quorum-policy", "dc-deadtime", "default-action-timeout"),
-    *("start-failure-is-fatal", "pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "batch-limit"),
-    *("default-resource-stickiness", "stop-orphan-resources", "stop-orphan-actions", "enable-startup-probes"),
-}
-"""Options that only Pacemaker needs, because Quorate always requires a majority, leases and probes."""
+DEFAULTS: Final = (
+    "Every resource gets health checks, also without a monitor operation.",
+    "Without migration-threshold, a group moves after three restarts in 15 minutes. A failed start counts as one.",
+    "If a resource fails for good, its whole group moves. The number of such moves is limited (failover_threshold).",
+    "Without a timeout, an agent gets the time that it proposes itself, and not 20 s.",
+    "Without on-fail, a resource that does not stop is killed, or its group waits. Its node is not fenced.",
+    "A group does not move only to spread the load.",
+)
+"""What Quorate does differently from Pacemaker if the CIB sets nothing."""
 
 
-Members = dict[str, list[str]]
-"""The resources of the new file for each id of the CIB, in the order in which they start."""
-
-
-def import_pacemaker(data: bytes, name: str) -> Imported:
+def import_pacemaker(data: bytes, name: str, find_type: FindType) -> Imported:
     """Return the configuration file for a CIB, with a report. `name` is the name of the file. Raise Refused."""
-    cib, drafts, members = read_cib(data), Drafts(), Members()
-    nodes = _nodes(drafts, cib.first("nodes"))
-    weighs = _options(drafts, cib.first("crm_config"))
-    defaults = Defaults.read(drafts.report, cib, uses_amounts=weighs)
-    resources = cib.first("resources")
-    for element in resources.all("primitive"):
-        if element.get("class") != "stonith":
-            _group(drafts, members, element, [element], defaults)
-    for element in resources.all("group"):
-        _group(drafts, members, element, element.all("primitive"), defaults)
-    for element in resources.all("clone", "master", "bundle"):
-        what = f"{element.tag} {element.get('id')}"
-        drafts.report.left_out(element.line, warning("import_copies", name=what))
-    devices = fence_devices(drafts.report, cib, list(nodes))
-    fences = {one.get("id") for one in resources.all("primitive") if one.get("class") == "stonith"}
-    add_constraints(drafts, members, fences, cib.first("constraints"))
-    for section in cib.all("acls", "tags"):
-        for entry in section.children:
-            what = f"{entry.tag} {entry.get('id')}"
-            drafts.report.left_out(entry.line, warning("import_setting", setting=what, name="the cluster"))
+    cib = read_cib(data)
+    reader = _Resources(cib, find_type)
+    drafts, report, options, constraints = reader.drafts, reader.drafts.report, reader.options, cib.first("constraints")
+    nodes = list(reader.nodes)
+    for element in cib.first("resources").all("primitive", "group", "clone", "master", "bundle"):
+        reader.add(element)
+    devices, fenced = fence_devices(report, reader.fences, cib.first("fencing-topology"), options, nodes)
+    fenced |= {clone: fenced[own] for clone, own in reader.fence_clones.items() if own in fenced}
+    add_locations(drafts, reader.members, constraints, nodes, fences=fenced, opt_in=is_opt_in(options))
+    add_colocations(drafts, reader.members, constraints)
+    add_orders(drafts, reader.members, constraints)
+    choose_owners(drafts, nodes)
+    add_proof(drafts, cib, options, devices, nodes)
     configuration = Configuration(
-        nodes={node: settings for node, settings in nodes.items() if settings},
-        groups=drafts.entries(list(nodes)),
+        nodes={node: settings for node, settings in reader.nodes.items() if settings},
+        groups=drafts.entries(nodes),
         fence_devices=devices,
-        alert_receivers=alert_receivers(drafts.report, cib.first("alerts")),
+        alert_receivers=alert_receivers(report, cib.first("alerts")),
     )
-    return drafts.report.finish(configuration, name)
+    return report.finish(configuration, name, DEFAULTS)
 
 
-def _nodes(drafts: Drafts, section: Element) -> dict[str, Settings]:
-    found: dict[str, Settings] = {}
-    for node in section.all("node"):
-        name = node.get("uname") or node.get("id")
-        found[name] = {}
-        amounts = [
-            f"{usable_name(pair.name)}={pair.value}" for pair in pairs(node, "utilization") if pair.value.isdigit()
-        ]
-        if amounts:
-            found[name]["capacity"] = [*amounts]
-        drafts.report.carried(
-            node.line, f"node {name}", f"node {name}, which must have the same name in the new cluster"
-        )
-        for pair in pairs(node, "instance_attributes"):
-            if (pair.name, pair.value) != ("standby", "off"):
-                setting = warning("import_setting", setting=f"{pair.name}={pair.value}", name=f"node {name}")
-                drafts.report.left_out(pair.line, setting)
-    return found
+class _Resources:
+    """Reads the resources of a CIB into groups, and collects its fence devices."""
 
+    def __init__(self, cib: Element, find_type: FindType) -> None:
+        self._cib, self._find_type, self._report = cib, find_type, ImportReport(cib)
+        self.drafts, self.members = Drafts(self._report), Members()
+        self.options = read_options(self._report, cib)
+        self.nodes = read_nodes(self._report, cib.first("nodes"), self.options)
+        self.fences: list[Primitive] = []
+        self.fence_clones: dict[str, str] = {}
+        """The id of the fence device in a clone, by the id of the clone."""
+        defaults = pairs(self._report, "meta_attributes", cib.first("op_defaults"))
+        self._limit = defaults.get("timeout")
+        if self._limit is not None and milliseconds(self._limit.value):
+            self._limit.part.accept()
+        if "record-pending" in defaults:
+            self._report.unneeded(defaults["record-pending"].part)
 
-def _options(drafts: Drafts, section: Element) -> bool:
-    """Report the options of the cluster. Return True if Pacemaker uses the amounts that resources need."""
-    weighs = False
-    for pair in pairs(section, "cluster_property_set"):
-        if pair.name == "placement-strategy":
-            weighs = pair.value != "default"
-            drafts.report.unneeded(pair.line, f"{pair.name}={pair.value}")
-        elif pair.name in UNNEEDED_OPTIONS:
-            drafts.report.unneeded(pair.line, f"{pair.name}={pair.value}")
-        else:
-            setting = warning("import_setting", setting=f"{pair.name}={pair.value}", name="the cluster")
-            drafts.report.left_out(pair.line, setting)
-    return weighs
+    def add(self, element: Element) -> None:
+        """Add a primitive, a group or a clone."""
+        inside = [element] if element.tag == "primitive" else element.all("primitive")
+        primitives = [Primitive(self._report, self._cib, one) for one in inside]
+        fences = [one for one in primitives if one.family == "stonith"]
+        if element.tag in {"primitive", "group"}:
+            self.fences += fences
+            self._add_group(element, [one for one in primitives if one not in fences])
+        elif element.tag == "clone" and len(fences) == len(primitives) == 1:
+            self.fences += fences
+            self.fence_clones[element.take("id")] = fences[0].id
+            element.accept()
+        elif element.tag == "bundle" or len(primitives) != 1 or not self._add_replicated(element, primitives[0]):
+            agents = dict.fromkeys(one.take("type") for one in element.walk() if one.tag == "primitive")
+            name = f"{element.title} ({', '.join(agents)})" if any(agents) else element.title
+            self._report.left_out(element, warning("import_copies", name=name))
 
+    def _add_group(self, element: Element, primitives: list[Primitive]) -> None:
+        """Add a group. Each resource depends on the one before it, unless the group is not ordered."""
+        element.accept()
+        made = [(one, resource) for one in primitives if (resource := self._new_resource(one))]
+        if not made:
+            return
+        name, group = self._new_group(element)
+        ordered = pairs(self._report, "meta_attributes", element).get("ordered")
+        in_order = ordered is None or ordered.truth is not False
+        for primitive, resource in made:
+            resource.draft.depends_on += group.members[-1:] if in_order else []
+            self._add_member(name, group, primitive, resource)
+            self.members[primitive.id] = Member((resource.name,), (resource.name,))
+        if element.tag == "group":
+            names = tuple(group.members)
+            self.members[element.take("id")] = Member(names[:1], names[-1:]) if in_order else Member(names, names)
+            self._report.carried(element, f"group {name}")
 
-def _group(drafts: Drafts, members: Members, element: Element, primitives: list[Element], defaults: Defaults) -> None:
-    """Add a group with these resources. Each of them depends on the one before it."""
-    own, group, before = element.get("id"), DraftGroup(), ""
-    name = usable_name(own)
-    inherited = defaults.of_group(drafts.report, element) if element.tag == "group" else defaults
-    for primitive in primitives:
-        resource, what = usable_name(primitive.get("id")), primitive.get("id")
-        draft = read_primitive(drafts.report, primitive, inherited, group)
-        if before:
-            draft.depends_on.append(before)
-        drafts.resources[resource], before = draft, resource
-        group.members.append(resource)
-        members[what] = [resource]
-        drafts.report.carried(
-            primitive.line, f"primitive {what}", f"resource {resource} in group {name} ({draft.type})"
-        )
-    if element.tag == "group":
-        members[own] = list(group.members)
-        drafts.report.carried(element.line, f"group {own}", f"group {name}")
-    drafts.groups[name] = group
+    def _new_resource(self, primitive: Primitive) -> NewResource | None:
+        made = new_resource(self._report, self._find_type, primitive, self.drafts.resource_names.new(primitive.id))
+        if made is None:
+            return None
+        only_once = made.manifest is not None and made.manifest.has(Characteristic.SINGLE_CLUSTER_INSTANCE)
+        if only_once and any(other.type == made.draft.type for other in self.drafts.resources.values()):
+            self._report.left_out(primitive.element, warning("import_twice", name=primitive.id, type=made.draft.type))
+            return None
+        self.drafts.resources[made.name] = made.draft
+        return made
+
+    def _add_replicated(self, clone: Element, primitive: Primitive) -> bool:
+        """Add a promotable clone as a resource with replicas. Return False if no type can do what the clone does."""
+        meta = primitive.meta()
+        promotable = clone.tag == "master" or ("promotable" in meta and meta["promotable"].truth)
+        if not promotable or any(meta[one].value != "1" for one in ("promoted-max", "master-max") if one in meta):
+            return False
+        made = new_replicated(self._report, self._find_type, primitive, self.drafts.resource_names.new(primitive.id))
+        if made is None:
+            return False
+        self.drafts.resources[made.name] = made.draft
+        name, group = self._new_group(clone)
+        self._add_member(name, group, primitive, made)
+        for own in (primitive.id, clone.take("id")):
+            self.members[own] = Member((made.name,), (made.name,), replicated=True)
+        self._report.carried(clone, f"group {name}, which runs where the primary is")
+        return True
+
+    def _new_group(self, element: Element) -> tuple[str, DraftGroup]:
+        name = self.drafts.group_names.new(element.take("id"))
+        self.drafts.groups[name] = DraftGroup(element)
+        return name, self.drafts.groups[name]
+
+    def _add_member(self, name: str, group: DraftGroup, primitive: Primitive, made: NewResource) -> None:
+        group.members.append(made.name)
+        add_meta(made, primitive.meta(), group, len(self.nodes))
+        add_operations(made, primitive, self._limit)
+        group.demand.update(read_amounts(self._report, primitive.amounts(), used=uses_amounts(self.options)))
+        self._report.carried(primitive.element, f"resource {made.name} in group {name} ({made.draft.type})")

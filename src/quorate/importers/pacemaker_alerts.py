@@ -9,33 +9,32 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.drafts import usable_name
-from quorate.importers.pacemaker_resources import pairs
+from quorate.importers.cib_values import pairs
+from quorate.importers.drafts import Names
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 from quorate.schema.configuration import AlertReceiverEntry
 
 USER: Final = "hacluster"
 """The user as whom Pacemaker runs the programs."""
-OFF: Final = {"false", "off", "no", "n", "0"}
 
 
 def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertReceiverEntry]:
     """Return the receivers of alerts by name."""
-    found = {}
+    found, names = {}, Names()
     for alert in section.all("alert"):
-        name, path, source = usable_name(alert.get("id")), alert.get("path"), f"alert {alert.get('id')}"
-        if any(pair.name == "enabled" and pair.value.lower() in OFF for pair in pairs(alert, "meta_attributes")):
-            report.unneeded(alert.line, f"{source}, which is switched off")
+        enabled = pairs(report, "meta_attributes", alert).get("enabled")
+        if enabled is not None and enabled.truth is False:
+            report.unused(alert, "which is switched off")
             continue
+        if enabled is not None and enabled.truth:
+            report.unneeded(enabled.part)
+        name, path = names.new(alert.take("id")), alert.take("path")
         found[name] = AlertReceiverEntry(way="command", target=path, user=USER)
-        report.carried(alert.line, source, f"alert receiver {name}")
-        report.left_out(alert.line, warning("import_alert_data", name=name, program=path, user=USER))
-        for part in alert.walk():
-            if part.tag == "recipient":
-                recipient = part.get("value")
-                report.left_out(part.line, warning("import_recipient", recipient=recipient, name=name))
-            elif part.tag == "nvpair" or part.tag.startswith("select_"):  # the value can be a secret
-                setting = part.get("name") or part.tag
-                report.left_out(part.line, warning("import_setting", setting=setting, name=f"alert receiver {name}"))
+        report.carried(alert, f"alert receiver {name}")
+        report.differs(alert, warning("import_alert_data", name=name, program=path, user=USER))
+        for recipient in alert.all("recipient"):
+            report.left_out(recipient, warning("import_recipient", recipient=recipient.take("value"), name=name))
+        for pair in pairs(report, "instance_attributes", alert).values():  # any value can be a secret
+            report.left_out(pair.part, warning("import_setting", setting=pair.name, name=alert.title))
     return found

@@ -1,148 +1,202 @@
-"""Carry over the constraints of a Pacemaker cluster: which resources run together, in which order, and where."""
+"""Carry over the constraints of a Pacemaker cluster that say which resources run together, and in which order."""
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable
-from typing import Final
+from typing import NamedTuple
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.drafts import ALWAYS, Drafts, usable_name
-from quorate.importers.pacemaker_resources import read_score
+from quorate.importers.cib_values import ALWAYS, TRUE, read_score, read_truth
+from quorate.importers.drafts import Drafts, Names
+from quorate.importers.pacemaker_resources import PRIMARY_ROLES
 from quorate.model.base import LocalValue
 from quorate.model.problems import quoted, warning
 
-REVERSED: Final = {"stop", "demote"}
-"""The actions that happen in the reverse order of starts."""
+
+class Member(LocalValue):
+    """What a primitive, a group or a promotable clone of the CIB has become."""
+
+    first: tuple[str, ...]
+    """The resources that start first."""
+    last: tuple[str, ...]
+    """The resources after whose start everything runs."""
+    replicated: bool = False
+
+    def is_online_as(self, role: str) -> bool:
+        """Return True if this role of Pacemaker means what *online* means in Quorate."""
+        return role in PRIMARY_ROLES if self.replicated else role in {"", "Started"}
+
+    def direction(self, action: str) -> str:
+        """Return `online` or `offline` for an action of Pacemaker that means the same, and "" for other actions."""
+        up, down = ("promote", "demote") if self.replicated else ("start", "stop")
+        return {up: "online", down: "offline"}.get(action, "")
 
 
-class Places(LocalValue):
-    """Finds what the ids of the CIB have become."""
-
-    members: dict[str, list[str]]
-    """The resources of each id, in the order in which they start."""
-    fences: set[str]
-    together: list[tuple[Element, str]] = []
-    """The constraints that put resources into one group, each with one of these resources."""
+Members = dict[str, Member]
+"""The members by their ids in the CIB."""
 
 
-def add_constraints(drafts: Drafts, members: dict[str, list[str]], fences: set[str], section: Element) -> None:
-    """Carry over all constraints. Groups that must run together become one before the others are read."""
-    places = Places(members, fences)
-    kinds: dict[str, Callable[[Drafts, Places, Element], None]] = {
-        "rsc_colocation": _colocation,
-        "rsc_order": _order,
-        "rsc_location": _location,
-    }
-    for tag, read in kinds.items():
-        for constraint in section.all(tag):
-            read(drafts, places, constraint)
-    for constraint, resource in places.together:
-        # Several groups can become one, so its name is known only now.
-        result = f"all of them are in group {drafts.group_of(resource)}"
-        drafts.report.carried(constraint.line, f"rsc_colocation {constraint.get('id')}", result)
-    for other in section.children:
-        if other.tag not in kinds:
-            what = f"{other.tag} {other.get('id')}"
-            drafts.report.left_out(other.line, warning("import_setting", setting=what, name="the cluster"))
+class Step(NamedTuple):
+    """Resources of an order that start or stop at the same time."""
+
+    ids: list[str]
+    action: str
 
 
-def _find(drafts: Drafts, places: Places, constraint: Element, ids: list[str]) -> bool:
+def are_known(drafts: Drafts, members: Members, constraint: Element, ids: list[str]) -> bool:
     """Return True if all ids of a constraint were carried over. Otherwise, report the constraint."""
-    name = f"{constraint.tag} {constraint.get('id')}"
-    if places.fences.intersection(ids):
-        drafts.report.unneeded(constraint.line, f"{name} of a fence device")
-        return False
-    missing = [own for own in ids if own not in places.members]
+    missing = ", ".join(quoted(own) for own in ids if own not in members)
     if missing:
-        problem = warning("import_constraint_unclear", name=name, missing=", ".join(map(quoted, missing)))
-        drafts.report.left_out(constraint.line, problem)
+        drafts.report.left_out(constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing))
     return not missing
 
 
-def _ids(resource_set: Element) -> list[str]:
-    return [one.get("id") for one in resource_set.all("resource_ref")]
+def leave_out(drafts: Drafts, constraint: Element, feature: str) -> None:
+    """Report a constraint that uses something that Quorate does not have."""
+    drafts.report.left_out(constraint, warning("import_constraint_form", name=constraint.title, feature=feature))
 
 
-def _colocation(drafts: Drafts, places: Places, constraint: Element) -> None:
+def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
+    """Make one group of the groups that must run together, and give the others their classes."""
+    found = [(one, *read) for one in section.all("rsc_colocation") if (read := _read_colocation(drafts, members, one))]
+    replicated = [member.first[0] for member in members.values() if member.replicated]
+    own_bans = {resource: set(drafts.groups[drafts.group_of(resource)].banned) for resource in replicated}
+    for _, score, resources in found:
+        for resource in resources[1:] if score == ALWAYS else ():
+            drafts.merge(drafts.group_of(resource), drafts.group_of(resources[0]))
+    for resource, banned in own_bans.items():
+        group = drafts.groups[drafts.group_of(resource)]
+        if lost := ", ".join(sorted(group.banned - banned)):
+            drafts.report.differs(group.source, warning("import_fewer_replicas", name=resource, nodes=lost))
+    classes = Names()
+    # A group that must be apart from one group must be apart from those of all its classes. So these come first.
+    for constraint, score, resources in sorted(found, key=lambda one: one[1]):
+        groups = list(dict.fromkeys(map(drafts.group_of, resources)))
+        if score == 0:
+            drafts.report.unneeded(constraint)
+        elif score > 0 and len(groups) == 1:
+            drafts.report.carried(constraint, f"all of them are in group {groups[0]}")
+        elif score < 0 and len(groups) < len(resources):
+            leave_out(drafts, constraint, "resources that are in one group")
+        else:
+            _add_class(drafts, constraint, score, groups, classes.new(constraint.take("id")))
+
+
+def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> tuple[int, list[str]] | None:
+    """Return the score of a colocation, and one resource of each of its members. Report what has no equal."""
     sets = constraint.all("resource_set")
-    ids = [own for one in sets for own in _ids(one)] or [constraint.get("with-rsc"), constraint.get("rsc")]
-    if not _find(drafts, places, constraint, ids):
-        return
-    score = read_score(constraint.get("score") or "INFINITY") or 0
-    name, groups = constraint.get("id"), [drafts.group_of(places.members[own][0]) for own in ids]
-    groups = list(dict.fromkeys(groups))
-    if score >= ALWAYS:
-        for group in groups[1:]:
-            drafts.merge(group, groups[0])
-        places.together.append((constraint, places.members[ids[0]][0]))
+    roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
+        (constraint.take("with-rsc"), constraint.take("with-rsc-role")),
+        (constraint.take("rsc"), constraint.take("rsc-role")),
+    ]
+    if not are_known(drafts, members, constraint, [own for own, _ in roles]):
+        return None
+    score, sequential = read_score(constraint.take("score")), [_is_set(one, "sequential") for one in sets]
+    constraint.allow("influence", *TRUE)
+    for one in sets:
+        one.allow("ordering", "group")
+    if score is None:
+        feature = "a score that is no number"
+    elif (attribute := constraint.take("node-attribute", "#uname")) != "#uname":
+        feature = f"the node attribute {attribute}"
+    elif not all(members[own].is_online_as(role) for own, role in roles):
+        feature = "a role other than that of the active or primary copy"
+    elif None in sequential or sequential == [False] or not all(_is_set(one, "require-all") for one in sets):
+        feature = "a set whose members are independent"
+    elif len(sets) > 1 and score != ALWAYS:
+        feature = "several sets with a score other than INFINITY"
+    else:
+        return score, [members[own].first[0] for own, _ in roles]
+    leave_out(drafts, constraint, feature)
+    return None
+
+
+def _add_class(drafts: Drafts, constraint: Element, score: int, names: list[str], class_name: str) -> None:
+    groups = [drafts.groups[name] for name in names]
+    if -ALWAYS < score < 0 and any("anti_affinity_enforced" in group.settings for group in groups):
+        leave_out(drafts, constraint, "a preference for a group that has a strict anti-colocation, too")
         return
     setting = "affinity_class_names" if score > 0 else "anti_affinity_class_names"
     for group in groups:
-        drafts.groups[group].classes.setdefault(setting, []).append(usable_name(name))
-        if score <= -ALWAYS:
-            drafts.groups[group].settings["anti_affinity_enforced"] = True
-    drafts.report.carried(constraint.line, f"rsc_colocation {name}", f"{setting} of groups {', '.join(groups)}")
-
-
-def _order(drafts: Drafts, places: Places, constraint: Element) -> None:
-    sets = constraint.all("resource_set")
-    steps = [[own] for own in (constraint.get("first"), constraint.get("then"))]
-    if sets:
-        steps = []
-        for one in sets:
-            steps += [_ids(one)] if one.get("sequential") == "false" else [[own] for own in _ids(one)]
-    if not _find(drafts, places, constraint, [own for step in steps for own in step]):
-        return
-    first_action = constraint.get("first-action") or "start"
-    if (constraint.get("then-action") or first_action) in REVERSED and first_action in REVERSED:
-        steps.reverse()
-    name, made = f"rsc_order {constraint.get('id')}", list[str]()
-    optional = constraint.get("kind") in {"Optional", "Serialize"} or constraint.get("score") == "0"
-    for before, after in itertools.pairwise(steps):
-        for first in before:
-            for then in after:
-                made.append(_follow(drafts, places.members[first], places.members[then], optional=optional))
-    if "" in made:
-        problem = warning("import_constraint_unclear", name=name, missing="an order without a circle")
-        drafts.report.left_out(constraint.line, problem)
+        group.classes.setdefault(setting, []).append(class_name)
+        if score == -ALWAYS:
+            group.settings["anti_affinity_enforced"] = True
+    drafts.report.carried(constraint, f"{setting} of groups {', '.join(names)}")
+    if score == -ALWAYS:
+        drafts.report.differs(constraint, warning("import_apart", name=constraint.title))
     else:
-        drafts.report.carried(constraint.line, name, ", ".join(dict.fromkeys(made)))
+        drafts.report.differs(constraint, warning("import_score", name=constraint.title, score=score))
 
 
-def _follow(drafts: Drafts, before: list[str], after: list[str], *, optional: bool) -> str:
-    """Let the resources `after` start after the resources `before`. Return how, or "" if that would be a circle."""
-    group, other = drafts.group_of(after[0]), drafts.group_of(before[-1])
-    if group != other:
+def add_orders(drafts: Drafts, members: Members, section: Element) -> None:
+    """Turn orders into dependencies of resources, or of groups."""
+    for constraint in section.all("rsc_order"):
+        _add_order(drafts, members, constraint)
+
+
+def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
+    report, sets, steps = drafts.report, constraint.all("resource_set"), _steps(constraint)
+    if not are_known(drafts, members, constraint, [own for step in steps for own in step.ids]):
+        return None
+    # Old files have a score instead of a kind.
+    by_score = {"0": "Optional", "INFINITY": "Mandatory"}
+    kind = constraint.take("kind") or by_score.get(constraint.take("score", "INFINITY"))
+    symmetrical = _is_set(constraint, "symmetrical")
+    directions = {members[own].direction(step.action) for step in steps for own in step.ids}
+    if kind not in {"Mandatory", "Optional"} or symmetrical is None:
+        return leave_out(drafts, constraint, "a kind other than Mandatory or Optional")
+    if directions != {"online"} and (directions != {"offline"} or not symmetrical):
+        return leave_out(drafts, constraint, f"the actions {', then '.join(step.action for step in steps)}")
+    if not all(_is_set(one, "require-all") and _is_set(one, "sequential") is not None for one in (constraint, *sets)):
+        return leave_out(drafts, constraint, "a set of which one member is enough")
+    if directions == {"offline"}:
+        steps.reverse()
+    if not symmetrical:
+        report.differs(constraint, warning("import_one_way", name=constraint.title))
+    constraint.accept()
+    for before, after in itertools.pairwise(steps):
+        firsts = [resource for own in before.ids for resource in members[own].last]
+        thens = [resource for own in after.ids for resource in members[own].first]
+        for first, then in itertools.product(firsts, thens):
+            _follow(drafts, constraint, first, then, optional=kind == "Optional")
+
+
+def _steps(constraint: Element) -> list[Step]:
+    steps: list[Step] = []
+    for one in constraint.all("resource_set"):
+        ids, action = _ids(one), one.take("action", "start")
+        steps += [Step([own], action) for own in ids] if _is_set(one, "sequential") else [Step(ids, action)]
+    if steps:
+        return steps
+    action = constraint.take("first-action", "start")
+    return [
+        Step([constraint.take("first")], action),
+        Step([constraint.take("then")], constraint.take("then-action", action)),
+    ]
+
+
+def _follow(drafts: Drafts, constraint: Element, first: str, then: str, *, optional: bool) -> None:
+    """Let the resource `then` start after the resource `first`."""
+    report, group, other = drafts.report, drafts.group_of(then), drafts.group_of(first)
+    if drafts.needs(first, then) if group == other else drafts.waits(other, group):
+        report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
+    elif group != other:
         drafts.groups[group].waits_for.append(other)
-        return f"group {group} waits for group {other}"
-    first, then = before[-1], after[0]
-    if drafts.needs(first, then):
-        return ""
-    needed = drafts.resources[then].starts_after if optional else drafts.resources[then].depends_on
-    needed.append(first)
-    return f"resource {then} {'starts after' if optional else 'depends on'} {first}"
+        report.carried(constraint, f"group {group} waits for group {other}")
+        report.differs(constraint, warning("import_group_order", name=constraint.title, group=group, other=other))
+    else:
+        resource = drafts.resources[then]
+        (resource.starts_after if optional else resource.depends_on).append(first)
+        report.carried(constraint, f"resource {then} {'starts after' if optional else 'depends on'} {first}")
 
 
-def _location(drafts: Drafts, places: Places, constraint: Element) -> None:
-    own, name = constraint.get("rsc"), f"rsc_location {constraint.get('id')}"
-    if not _find(drafts, places, constraint, [own]):
-        return
-    group = drafts.groups[drafts.group_of(places.members[own][0])]
-    found = [(constraint.get("node"), constraint.get("score"), constraint.line)] if constraint.get("node") else []
-    for rule in constraint.all("rule"):
-        expressions = rule.all("expression", "date_expression", "rule", "rsc_expression", "op_expression")
-        names = [e.get("value") for e in expressions if (e.get("attribute"), e.get("operation")) == ("#uname", "eq")]
-        if len(expressions) == len(names) == 1:
-            found.append((names[0], rule.get("score"), rule.line))
-        else:
-            drafts.report.left_out(rule.line, warning("import_attribute_rule", name=name))
-    for node, text, line in found:
-        score = read_score(text or "INFINITY") or 0
-        if score <= -ALWAYS:
-            group.banned.add(node)
-            drafts.report.carried(line, name, f"node {node} is no possible owner")
-        else:
-            group.scores[node] = group.scores.get(node, 0) + score
-            result = f"node {node} is a preferred owner" if score > 0 else f"node {node} is no preferred owner"
-            drafts.report.carried(line, name, result)
+def _ids(resource_set: Element) -> list[str]:
+    references = resource_set.all("resource_ref")
+    for one in (resource_set, *references):
+        one.accept()
+    return [one.take("id") for one in references]
+
+
+def _is_set(element: Element, option: str) -> bool | None:
+    """Return an option that is true by default. Return None if its value is no truth value."""
+    return read_truth(element.take(option, "true"))

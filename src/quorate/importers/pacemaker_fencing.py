@@ -1,81 +1,182 @@
-"""Turn the fence devices of a Pacemaker cluster into those of a configuration file."""
+"""Turn the fence devices of a Pacemaker cluster into those of a configuration file.
+
+A wrong plug switches off a healthy machine, and a missing device can turn a half-done fencing into proof. So a device
+gets only the nodes and plugs that the CIB states, and a level is carried over with all its devices or not at all.
+"""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.drafts import milliseconds, usable_name
-from quorate.importers.pacemaker_resources import Pair, pairs
+from quorate.importers.cib_values import FALSE, TRUE, Pair, Pairs
+from quorate.importers.drafts import Names, milliseconds, whole_number
+from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
-from quorate.model.fencing import FenceAction, is_agent
+from quorate.model.base import MutableState, replace
+from quorate.model.fencing import RANGES, RESERVED, FenceAction, is_agent, is_secret
 from quorate.model.problems import warning
 from quorate.schema.configuration import FenceDeviceEntry
 
-SECRET: Final = re.compile(r"pass|secret|key|token|community", re.IGNORECASE)
-PLUG: Final = {"port", "plug"}
-USED: Final = {"action", "delay", "pcmk_host_list", "pcmk_host_map", "pcmk_reboot_action", *PLUG}
-"""The parameters that become settings of the fence device."""
+NEED_PACEMAKER: Final = {"fence_scsi", "fence_mpath", "fence_sbd", "fence_watchdog", "fence_compute", "fence_evacuate"}
+"""The agents that work only if Pacemaker also lets nodes in again (unfencing), or runs other services for them."""
+ABOUT_PLACEMENT: Final = {
+    *("resource-stickiness", "migration-threshold", "failure-timeout", "priority", "multiple-active", "requires"),
+    *("allow-migrate", "clone-max", "clone-node-max", "globally-unique", "interleave", "notify", "ordered"),
+    "collocated",
+}
+"""The meta attributes that say where Pacemaker watches a device. In Quorate, every node can call every device."""
+EQUAL_META: Final = {"target-role": ("started",), "is-managed": TRUE, "maintenance": FALSE}
+ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
+LAST_LEVEL: Final = RANGES["level"][1]
 
 
-def fence_devices(report: ImportReport, cib: Element, nodes: list[str]) -> dict[str, FenceDeviceEntry]:
-    """Return the fence devices by name. `nodes` has the names of all nodes."""
-    levels = _levels(report, cib.first("fencing-topology"))
-    found = {}
-    for primitive in cib.first("resources").all("primitive"):
-        if primitive.get("class") != "stonith":
-            continue
-        name, agent = usable_name(primitive.get("id")), primitive.get("type")
-        if not is_agent(agent):
-            report.left_out(primitive.line, warning("import_fence_agent", name=name, agent=agent))
-            continue
-        given = {pair.name: pair for pair in pairs(primitive, "instance_attributes")}
-        found[name] = _device(report, name, agent, given, nodes, levels.get(primitive.get("id"), 1))
-        report.carried(primitive.line, f"primitive {primitive.get('id')}", f"fence device {name}")
+class Device(MutableState):
+    """A fence device of the CIB, with all nodes that it can fence."""
+
+    source: Element
+    entry: FenceDeviceEntry
+    secrets: list[Pair]
+    levels: dict[int, list[str]] = {}
+    """The nodes for which Pacemaker uses the device, by level."""
+
+
+def fence_devices(
+    report: ImportReport, primitives: list[Primitive], topology: Element, options: Pairs, nodes: list[str]
+) -> tuple[dict[str, FenceDeviceEntry], dict[str, set[str]]]:
+    """Return the fence devices by name, and the nodes that they fence by the ids of their primitives."""
+    devices = {one.id: device for one in primitives if (device := _device(report, one, options, nodes))}
+    _add_alternatives(devices.values(), _add_levels(report, devices, topology, nodes))
+    found, names = {}, Names()
+    for own, device in devices.items():
+        for level, fenced in device.levels.items():
+            # A device of Quorate has one level for all its nodes.
+            name = names.new(own if len(device.levels) == 1 else f"{own}-level-{level}")
+            found[name] = replace(device.entry, level=level, plugs={node: device.entry.plugs[node] for node in fenced})
+            report.carried(device.source, f"fence device {name} for {', '.join(fenced)}, level {level}")
+            for pair in device.secrets:
+                report.differs(pair.part, warning("import_secret", secret=pair.name, name=name))
+        if unused := [node for node in device.entry.plugs if not any(node in one for one in device.levels.values())]:
+            problem = warning("import_fence_unused", name=device.source.title, nodes=", ".join(unused))
+            (report.differs if device.levels else report.left_out)(device.source, problem)
+    return found, {own: set(device.entry.plugs) for own, device in devices.items() if device.levels}
+
+
+def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: list[str]) -> Device | None:
+    """Return a device. Return None, and report it, if Quorate cannot use it in the same way."""
+    element, given, meta = primitive.element, primitive.parameters(), primitive.meta()
+    if element.parent is not None and element.parent.tag == "clone":
+        element = element.parent  # without the device, nothing of its clone is left
+    stopped = "target-role" in meta and meta["target-role"].value.lower() == "stopped"
+    if not is_agent(primitive.agent):
+        report.left_out(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
+    elif primitive.agent in NEED_PACEMAKER or "provides" in meta:
+        report.left_out(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
+    elif stopped or not fences_nodes(options):
+        report.left_out(element, warning("import_fence_off", name=primitive.id))
+    elif not (plugs := _plugs(report, primitive, given, nodes)):
+        report.left_out(element, warning("import_fence_plugs", name=primitive.id, agent=primitive.agent))
+    else:
+        for pair in meta.values():
+            equal = pair.name in ABOUT_PLACEMENT or pair.value.lower() in EQUAL_META.get(pair.name, ())
+            (report.unneeded if equal else report.left_out)(pair.part)
+        for operation in primitive.operations():
+            if operation.take("name") == "monitor":
+                report.left_out(operation, warning("import_fence_monitor", name=primitive.id))
+            elif operation.take("name") in {"start", "stop"}:
+                report.unused(operation, f"because fence device {primitive.id} need not be started")
+        return _with_parameters(report, primitive, given, options, plugs)
+    return None
+
+
+def fences_nodes(options: Pairs) -> bool:
+    """Return True unless the options of the cluster switch fencing off."""
+    option = options.get("fencing-enabled") or options.get("stonith-enabled")
+    return option is None or option.truth is not False
+
+
+def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list[str]) -> dict[str, str]:
+    """Return the plug of each node. Return nothing if the CIB leaves any doubt about the nodes or their plugs."""
+    values = {name: pair.value for name, pair in given.items()}
+    # Pacemaker gives the agent the name of a node as its plug, unless a map or a parameter says something else.
+    plugs = {host: host for host in re.findall(r"[^\s,;]+", values.get("pcmk_host_list", ""))}
+    mapped = re.findall(r"[^\s;]+", values.get("pcmk_host_map", ""))
+    entries = [re.fullmatch(r"([^:=,\\]+)[:=]([^:=\\]+)", entry) for entry in mapped]
+    from_map = {entry[1]: entry[2] for entry in entries if entry is not None}
+    plugs |= from_map
+    fixed = {values[name] for name in ("port", "plug") if name in values}
+    if len(from_map) < len(mapped) or values.get("pcmk_host_argument", "port") not in {"port", "plug"}:
+        return {}
+    if fixed:
+        if len(plugs) != 1 or len(fixed | {*from_map.values()}) != 1 or fixed & {"", "dynamic"}:
+            return {}
+        plugs = dict.fromkeys(plugs, fixed.pop())
+    for name in {"pcmk_host_list", "pcmk_host_map", "pcmk_host_argument", "port", "plug"} & given.keys():
+        given[name].part.accept()
+    if values.get("pcmk_host_check") == "static-list":
+        given["pcmk_host_check"].part.accept()
+    known = {node.casefold(): node for node in nodes}
+    found = {known[host.casefold()]: plug for host, plug in plugs.items() if host.casefold() in known}
+    for host in (host for host in plugs if found and host.casefold() not in known):
+        problem = warning("import_setting", setting=f"the host {host}, which is no node,", name=primitive.element.title)
+        report.differs(primitive.element, problem)
     return found
 
 
-def _levels(report: ImportReport, topology: Element) -> dict[str, int]:
-    """Return the lowest level of each fence device."""
-    levels: dict[str, int] = {}
-    for level in topology.all("fencing-level"):
-        number = min(int(level.get("index")) if level.get("index").isdigit() else 1, 9)
-        for device in level.get("devices").split(","):
-            levels[device] = min(number, levels.get(device, number))
-        report.carried(level.line, f"fencing-level {level.get('id')}", f"level {number} of {level.get('devices')}")
-    return levels
-
-
-def _device(
-    report: ImportReport, name: str, agent: str, given: dict[str, Pair], nodes: list[str], level: int
-) -> FenceDeviceEntry:
-    def value(parameter: str) -> str:
-        return given[parameter].value if parameter in given else ""
-
-    port = next((value(own) for own in PLUG if own in given), "")
-    plugs = {node: port or node for node in re.split(r"[\s,;]+", value("pcmk_host_list")) if node}
-    for part in re.split(r"[\s;]+", value("pcmk_host_map")):
-        node, _, plug = part.partition(":")
-        if plug:
-            plugs[node] = plug.partition(",")[0]
-    action: FenceAction = "off" if "off" in {value("action"), value("pcmk_reboot_action")} else "reboot"
-    secrets, parameters = list[str](), dict[str, str]()
-    for pair in given.values():
-        if SECRET.search(pair.name):
-            secrets.append(pair.name)
-            report.left_out(pair.line, warning("import_secret", secret=pair.name, name=name))
-        elif pair.name.startswith("pcmk_") and pair.name not in USED:
-            setting = warning("import_setting", setting=f"{pair.name}={pair.value}", name=f"fence device {name}")
-            report.left_out(pair.line, setting)
-        elif pair.name not in USED:
-            parameters[pair.name] = pair.value
-    return FenceDeviceEntry(
-        agent=agent,
-        plugs=plugs or {node: port or node for node in nodes},
-        parameters=parameters,
-        secrets=tuple(sorted(secrets)),
-        action=action,
-        level=level,
-        delay_ms=min(milliseconds(value("delay")) or 0, 60_000),
+def _with_parameters(
+    report: ImportReport, primitive: Primitive, given: Pairs, options: Pairs, plugs: dict[str, str]
+) -> Device:
+    entry = FenceDeviceEntry(agent=primitive.agent, plugs=plugs, action="reboot")
+    # A later source takes precedence. But if one of them says `off`, Pacemaker does not restart the machine.
+    for pair in filter(None, (options.get("stonith-action"), given.get("action"), given.get("pcmk_reboot_action"))):
+        if pair.value in ACTIONS:
+            entry = replace(entry, action="off") if ACTIONS[pair.value] == "off" else entry
+            report.carried(pair.part, f"action of fence device {primitive.id}")
+    times = (
+        (options.get("stonith-timeout"), "timeout_s", 1000),
+        (given.get("pcmk_off_timeout" if entry.action == "off" else "pcmk_reboot_timeout"), "timeout_s", 1000),
+        (given.get("delay"), "delay_ms", 1),
     )
+    for time, setting, unit_ms in times:
+        least, most = RANGES[setting]
+        if time and (time_ms := milliseconds(time.value)) is not None and least <= time_ms // unit_ms <= most:
+            entry = replace(entry, **{setting: time_ms // unit_ms})
+            report.carried(time.part, f"{setting} of fence device {primitive.id}")
+    of_pacemaker = {*RESERVED, "delay", "priority", "stonith-timeout"}
+    for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
+    secrets = [pair for pair in for_agent if is_secret(pair.name)]
+    for pair in for_agent:
+        pair.part.accept()
+    parameters = {pair.name: pair.value for pair in for_agent if pair not in secrets}
+    entry = replace(entry, parameters=parameters, secrets=tuple(sorted(pair.name for pair in secrets)))
+    return Device(primitive.element, entry, secrets)
+
+
+def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Element, nodes: list[str]) -> list[str]:
+    """Carry over the fencing levels. Return the nodes that certainly have none."""
+    without = list(nodes)
+    for level in topology.all("fencing-level"):
+        node, number, ids = level.take("target"), whole_number(level.take("index")), level.take("devices").split(",")
+        # A pattern or an attribute can mean every node.
+        without = [other for other in without if node and other.casefold() != node.casefold()]
+        usable = all(own in devices and node in devices[own].entry.plugs for own in ids)
+        if not usable or not number or number > LAST_LEVEL:
+            report.left_out(level, warning("import_fence_level", name=level.title))
+            continue
+        for own in dict.fromkeys(ids):
+            devices[own].levels.setdefault(number, []).append(node)
+        report.carried(level, f"level {number} of {', '.join(ids)} for {node}")
+    return without
+
+
+def _add_alternatives(devices: Iterable[Device], nodes: list[str]) -> None:
+    """Give each device of these nodes a level of its own. Without levels, one device is enough for Pacemaker."""
+    taken: set[tuple[str, int]] = set()
+    for device in devices:
+        fenced = [node for node in device.entry.plugs if node in nodes]
+        free = (level for level in range(1, LAST_LEVEL + 1) if not any((node, level) in taken for node in fenced))
+        if fenced and (level := next(free, None)):
+            device.levels.setdefault(level, []).extend(fenced)
+            taken |= {(node, level) for node in fenced}

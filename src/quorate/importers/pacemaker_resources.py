@@ -1,230 +1,188 @@
-"""Turn one resource of Pacemaker (a primitive) into a resource of a configuration file."""
+"""Carry over how Pacemaker treats one resource: its meta attributes, its operations, and the capacity that it needs."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Final, NamedTuple
+from typing import Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.drafts import ALWAYS, DraftGroup, DraftResource, milliseconds, usable_name
-from quorate.importers.report import ImportReport
-from quorate.model.base import LocalValue, replace
+from quorate.importers.cib_values import ALWAYS, FALSE, TRUE, Pair, Pairs, pairs, read_score
+from quorate.importers.drafts import DraftGroup, milliseconds, usable_name, whole_number
+from quorate.importers.pacemaker_primitives import Primitive
+from quorate.importers.pacemaker_types import COMMON, NewResource
+from quorate.importers.report import ImportReport, Part
 from quorate.model.problems import warning
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.schema.configuration import Settings
 
-FILE_SYSTEMS: Final = {"ext4", "xfs", "btrfs", "nfs", "cifs"}
-RETRY_MS: Final = 3_600_000
-"""The default of retry_period_on_failure_ms, which must not be shorter than restart_period_ms."""
-KNOWN_META: Final = {
-    "migration-threshold": "restart_threshold",
-    "failure-timeout": "restart_period_ms",
-    "resource-stickiness": "failback",
-    "critical": "critical",
+EQUAL_META: Final = {
+    "target-role": ("started", "promoted", "master"),
+    "is-managed": TRUE,
+    "maintenance": FALSE,
+    "multiple-active": ("stop_start",),
+    "priority": ("0",),
+    "allow-migrate": FALSE,
+    "critical": TRUE,
+    "collocated": TRUE,
+    "globally-unique": FALSE,
+    "interleave": (*TRUE, *FALSE),
+    "notify": (*TRUE, *FALSE),
+    "ordered": FALSE,
+    "clone-node-max": ("1",),
+    "promoted-max": ("1",),
+    "promoted-node-max": ("1",),
+    "master-max": ("1",),
+    "master-node-max": ("1",),
 }
-"""The meta attributes that are carried over, with the settings that they become."""
-UNNEEDED_META: Final = {"target-role", "interleave", "ordered", "notify", "allow-migrate", "is-managed=true"}
+"""The values of meta attributes, in lower case, that ask for what Quorate does anyway."""
+NEVER_CALLED: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
+"""The operations whose limits do not matter, because Quorate never calls them for a resource that runs."""
+OF_CLONES: Final = {"promote", "demote", "notify"}
+MIGRATION: Final = {"migrate_to", "migrate_from"}
+STOP_FAILURES: Final = {"fence": "fence", "block": "hold"}
+"""The values of stop_failure_action, by those of on-fail."""
+PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
-class Pair(NamedTuple):
-    """A name with its value, and their line."""
+def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> None:
+    """Carry over the meta attributes. What belongs to groups in Quorate is added to `group`.
 
-    name: str
-    value: str
-    line: int
-
-
-def pairs(element: Element, tag: str) -> Iterator[Pair]:
-    """Yield the values in all sets of this kind. Sets with a rule are left out, and `rules` finds them."""
-    for one in element.all(tag):
-        if not one.all("rule"):
-            for pair in one.all("nvpair"):
-                yield Pair(pair.get("name"), pair.get("value"), pair.line)
-
-
-class Defaults(LocalValue):
-    """The settings that resources inherit from their group and from the cluster."""
-
-    meta: Mapping[str, Pair] = {}
-    operations: Mapping[str, str] = {}
-    templates: Mapping[str, Element] = {}
-    uses_amounts: bool = False
-
-    @classmethod
-    def read(cls, report: ImportReport, cib: Element, *, uses_amounts: bool) -> Defaults:
-        """Return the defaults of the cluster."""
-        meta = {pair.name: pair for pair in pairs(cib.first("rsc_defaults"), "meta_attributes")}
-        operations = {pair.name: pair.value for pair in pairs(cib.first("op_defaults"), "meta_attributes")}
-        _report_meta(report, meta.values(), "all resources")
-        templates = {one.get("id"): one for one in cib.first("resources").all("template")}
-        return cls(meta, operations, templates, uses_amounts)
-
-    def of_group(self, report: ImportReport, group: Element) -> Defaults:
-        """Return the defaults of the resources in a group."""
-        _report_rules(report, group)
-        own = {pair.name: pair for pair in pairs(group, "meta_attributes")}
-        _report_meta(report, own.values(), f"the resources in group {group.get('id')}")
-        return replace(self, meta={**self.meta, **own})
-
-
-def read_primitive(report: ImportReport, primitive: Element, defaults: Defaults, group: DraftGroup) -> DraftResource:
-    """Return a resource. Settings that belong to groups in Quorate are added to `group`."""
-    template = defaults.templates.get(primitive.get("template"))
-    source = _with_template(primitive, template) if template is not None else primitive
-    _report_rules(report, source)
-    name = usable_name(primitive.get("id"))
-    given = {pair.name: pair for pair in pairs(source, "instance_attributes")}
-    draft = _typed(report, source, name, given)
-    own = {pair.name: pair for pair in pairs(source, "meta_attributes")}
-    _report_meta(report, own.values(), f"resource {name}")
-    _apply_meta(draft, {**defaults.meta, **own}, group)
-    _operations(report, draft, name, source.first("operations"), defaults)
-    amounts = [
-        f"{usable_name(pair.name)}={pair.value}" for pair in pairs(source, "utilization") if pair.value.isdigit()
-    ]
-    if amounts and defaults.uses_amounts:
-        present = group.settings.get("demand")
-        group.settings["demand"] = _sum([*(present if isinstance(present, list) else []), *amounts])
-    return draft
-
-
-def _with_template(primitive: Element, template: Element) -> Element:
-    """Return the primitive with the contents of its template before its own, which then win."""
-    children = [*template.children, *primitive.children]
-    return Element(primitive.tag, template.attributes | primitive.attributes, primitive.line, children)
-
-
-def _typed(report: ImportReport, source: Element, name: str, given: dict[str, Pair]) -> DraftResource:
-    """Return the resource with its type and its own properties."""
-    kind = source.get("class"), source.get("provider"), source.get("type")
-    match kind:
-        case "ocf", "heartbeat", "IPaddr2" | "IPaddr" if "ip" in given:
-            return _address(report, name, given)
-        case "ocf", "heartbeat", "Filesystem" if given.get("fstype", Pair("", "", 0)).value in FILE_SYSTEMS:
-            names = {"device": "device", "directory": "mount_point", "fstype": "file_system", "options": "options"}
-            return DraftResource("file_system", _renamed(report, name, given, names))
-        case "ocf", "heartbeat", "LVM" | "LVM-activate":
-            names = {"volgrpname": "volume_group", "vgname": "volume_group"}
-            return DraftResource("lvm_volume_group", _renamed(report, name, given, names))
-        case "systemd" | "service" | "lsb" | "upstart", _, unit:
-            return DraftResource(f"systemd:{unit.removesuffix('.service')}")
-        case family, provider, agent:
-            draft = DraftResource(":".join(filter(None, (family, provider, agent))))
-            for pair in given.values():
-                if "passw" in pair.name.lower():  # the same rule makes the property of the agent secret
-                    draft.secrets.append(pair.name)
-                    report.left_out(pair.line, warning("import_secret", secret=pair.name, name=name))
-                else:
-                    draft.properties[pair.name] = pair.value
-            return draft
-
-
-def _address(report: ImportReport, name: str, given: dict[str, Pair]) -> DraftResource:
-    names = {"ip": "address", "nic": "network", "cidr_netmask": "prefix_length"}
-    properties = _renamed(report, name, given, names)
-    prefix, network = properties.pop("prefix_length", None), properties.get("network")
-    if isinstance(prefix, str) and "." in prefix:
-        properties["subnet_mask"] = prefix
-    elif isinstance(prefix, str) and prefix.isdigit():
-        properties["prefix_length"] = int(prefix)
-    else:
-        report.left_out(given["ip"].line, warning("import_no_prefix", name=name))
-    if isinstance(network, str):
-        properties["network"] = network.partition(":")[0]  # the rest is a label for old tools
-    return DraftResource("ip_address", properties)
-
-
-def _renamed(report: ImportReport, name: str, given: dict[str, Pair], names: dict[str, str]) -> Settings:
-    """Return the properties under the names of Quorate's own type."""
-    for pair in given.values():
-        if pair.name not in names:
-            setting = warning("import_setting", setting=f"{pair.name}={pair.value}", name=f"resource {name}")
-            report.left_out(pair.line, setting)
-    return {names[pair.name]: pair.value for pair in given.values() if pair.name in names}
-
-
-def _apply_meta(draft: DraftResource, meta: Mapping[str, Pair], group: DraftGroup) -> None:
-    """Set what the meta attributes of a resource mean. `_report_meta` reports them."""
+    Several resources can inherit one attribute, and it can mean something else for each. So each of them reports it.
+    """
+    report, replicated = made.report, made.manifest is not None and made.manifest.is_replicated
     for pair in meta.values():
         number, time_ms = read_score(pair.value), milliseconds(pair.value)
         match pair.name:
-            case "migration-threshold" if number is not None:
+            case name if pair.value.lower() in EQUAL_META.get(name, ()):
+                report.unneeded(pair.part)
+            case "target-role" if pair.value.lower() == "stopped":
+                report.differs(pair.part, warning("import_stopped", name=made.name))
+            case "migration-threshold" if number is not None and number >= 0:
                 # Pacemaker moves a resource after so many failures. The failures before that are restarts.
-                draft.settings["restart_threshold"] = number - 1 if 0 < number < ALWAYS else NEVER_MS
-            case "failure-timeout" if time_ms:
-                draft.settings["restart_period_ms"] = time_ms
-                if time_ms > RETRY_MS:
-                    draft.settings["retry_period_on_failure_ms"] = time_ms
-            case "resource-stickiness" if number is not None:
+                made.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < ALWAYS else NEVER_MS)
+                made.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none is forgotten
+            case "failure-timeout" if time_ms is not None:
+                retry_ms = COMMON["retry_period_on_failure_ms"].default
+                if made.set_common(pair.part, "restart_period_ms", time_ms) and time_ms > int(str(retry_ms)):
+                    made.draft.settings["retry_period_on_failure_ms"] = time_ms
+            case "resource-stickiness" if number is not None and number >= 0:
                 group.stickiness += number
-            case "critical" if pair.value.lower() in {"false", "no", "off", "0"}:
-                draft.settings["critical"] = False
+                report.carried(pair.part, "auto_failback_type")
+            case "critical" if pair.truth is False:
+                made.set_common(pair.part, "critical", False)
+            case "allow-migrate" if pair.truth and "migrate_to" in made.draft.properties:
+                pair.part.accept()
+            case "allow-migrate" if pair.truth:
+                report.left_out(pair.part, warning("import_migration", name=made.name))
+            case "ordered" if pair.truth and not replicated:
+                report.unneeded(pair.part)
+            case "promotable" if pair.truth and replicated:
+                pair.part.accept()
+            case "clone-max" if replicated and number is not None and number >= nodes:
+                report.unneeded(pair.part)
+            case "clone-max" if replicated and number is not None:
+                made.set_common(pair.part, "standbys", number - 1)
             case _:
-                pass
+                report.left_out(pair.part)
 
 
-def _report_meta(report: ImportReport, found: Iterable[Pair], holder: str) -> None:
-    """Report meta attributes at the place where they stand, although several resources may inherit them."""
-    for pair in found:
-        what = f"{pair.name}={pair.value}"
-        if pair.name in KNOWN_META:
-            report.carried(pair.line, what, f"{KNOWN_META[pair.name]} of {holder}")
-        elif {pair.name, what} & UNNEEDED_META:
-            report.unneeded(pair.line, f"{what} of {holder}")
-        else:
-            report.left_out(pair.line, warning("import_setting", setting=what, name=holder))
+def read_amounts(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:
+    """Return a capacity or a demand. `used` is True if the placement strategy of Pacemaker looks at such amounts."""
+    amounts = {}
+    for pair in found.values():
+        amount = whole_number(pair.value)
+        if not used:
+            report.unused(pair.part, "which the placement strategy ignores")
+        elif amount is not None and usable_name(pair.name) == pair.name:
+            amounts[pair.name] = amount
+            pair.part.accept()
+    return amounts
 
 
-def _operations(report: ImportReport, draft: DraftResource, name: str, operations: Element, defaults: Defaults) -> None:
-    """Carry over the time limits of start and stop, and the time between health checks."""
-    limits_ms = []
-    for operation in operations.all("op"):
-        action, options = operation.get("name"), dict(operation.attributes)
-        options |= {
-            pair.name: pair.value
-            for tag in ("meta_attributes", "instance_attributes")
-            for pair in pairs(operation, tag)
-        }
-        limit_ms = milliseconds(options.get("timeout") or defaults.operations.get("timeout", ""))
-        interval_ms = milliseconds(options.get("interval", ""))
-        what = " ".join((action, *(f"{n}={options[n]}" for n in ("interval", "timeout", "on-fail") if n in options)))
-        if action in {"start", "stop"} and limit_ms:
-            limits_ms.append(limit_ms)
-            report.carried(operation.line, what, f"pending_timeout_ms of resource {name}")
-        elif action == "monitor" and interval_ms:
-            is_deep = options.get("OCF_CHECK_LEVEL", "0") != "0"
-            setting = "is_alive_poll_interval_ms" if is_deep else "looks_alive_poll_interval_ms"
-            draft.settings[setting] = interval_ms
-            report.carried(operation.line, what, f"{setting} of resource {name}")
-        else:
-            report.unneeded(operation.line, f"{what} of resource {name}")
-        if action == "stop" and options.get("on-fail") == "fence":
-            draft.settings["stop_failure_action"] = "fence"
-        elif options.get("on-fail", "restart") != "restart":
-            setting = f"on-fail={options['on-fail']}"
-            report.left_out(operation.line, warning("import_setting", setting=setting, name=f"{action} of {name}"))
-    if limits_ms:
-        draft.settings["pending_timeout_ms"] = max(limits_ms)
+def add_operations(made: NewResource, primitive: Primitive, default_limit: Pair | None) -> None:
+    """Carry over time limits, the time between health checks, and the reaction to a failed stop.
+
+    `default_limit` is the limit of the operations that have none, or that the resource does not list.
+    """
+    report, limits = made.report, dict[str, tuple[int, Part]]()
+    for operation in primitive.operations():
+        action = operation.take("name")
+        if action in NEVER_CALLED or not _is_called(made, action):
+            report.unused(operation, f"which resource {made.name} does not use")
+            continue
+        if action not in {"start", "stop", "monitor"} or (action != "monitor" and action in limits):
+            report.left_out(operation)
+            continue
+        if action == "monitor" and not _add_monitor(made, operation):
+            continue
+        operation.accept()
+        _add_options(made, operation, action)
+        text = operation.take("timeout")
+        if limit_ms := milliseconds(text):
+            limits[action] = max(limits.get(action, (0, operation)), (limit_ms, operation), key=lambda one: one[0])
+        elif text:
+            report.differs(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
+    if default_limit is not None and (limit_ms := milliseconds(default_limit.value)):
+        limits = dict.fromkeys(("start", "stop", "monitor"), (limit_ms, default_limit.part)) | limits
+    _add_limits(made, limits)
 
 
-def read_score(text: str) -> int | None:
-    """Return a score of Pacemaker as a number."""
-    if text.strip("+-") == "INFINITY":
-        return -ALWAYS if text.startswith("-") else ALWAYS
-    return int(text) if text.lstrip("+-").isdigit() and len(text) < 10 else None
+def _is_called(made: NewResource, action: str) -> bool:
+    """Return False for operations that Pacemaker would not call, or that belong to an agent that a type replaces."""
+    if action in OF_CLONES:
+        return made.has_agent and made.manifest is not None and made.manifest.is_replicated
+    return action not in MIGRATION or "migrate_to" in made.draft.properties
 
 
-def _sum(amounts: list[object]) -> list[str | int | float | bool]:
-    """Return the sum of the amounts with the same name."""
-    found: dict[str, int] = {}
-    for amount in map(str, amounts):
-        name, _, number = amount.partition("=")
-        found[name] = found.get(name, 0) + int(number)
-    return [f"{name}={number}" for name, number in found.items()]
+def _add_monitor(made: NewResource, operation: Element) -> bool:
+    """Carry over the time between health checks. Return False, and report the operation, if that is not possible."""
+    report = made.report
+    level = pairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
+    depth = whole_number(level.value) if level is not None else 0
+    interval_ms = milliseconds(operation.take("interval", "0"))
+    setting = "is_alive_poll_interval_ms" if depth else "looks_alive_poll_interval_ms"
+    if operation.take("role", "Started") not in {"Started", *PRIMARY_ROLES} or interval_ms is None:
+        report.left_out(operation, warning("import_monitor", name=made.name))
+        return False
+    if interval_ms == 0:  # the check whether the resource runs already, which Quorate always makes
+        return True
+    if setting in made.draft.settings:
+        report.left_out(operation, warning("import_monitor", name=made.name))
+        return False
+    if level is not None and depth == 0:
+        level.part.accept()
+    elif level is not None and depth and made.has_agent:
+        made.set_property(level.part, "monitor_depth", depth)
+    return made.set_common(operation, setting, interval_ms)
 
 
-def _report_rules(report: ImportReport, element: Element) -> None:
-    """Report each set of values that depends on a rule."""
-    for child in element.children:
-        for rule in child.all("rule") if child.tag in {"instance_attributes", "meta_attributes", "utilization"} else ():
-            report.left_out(rule.line, warning("import_attribute_rule", name=f"{child.tag} of {element.get('id')}"))
+def _add_options(made: NewResource, operation: Element, action: str) -> None:
+    """Accept the options of an operation that change nothing, and carry over the reaction to a failed stop."""
+    operation.allow("enabled", *TRUE)
+    operation.allow("record-pending", *TRUE, *FALSE)
+    operation.allow("start-delay", "0", "0s")
+    operation.allow("interval", "0", "0s")
+    if action != "stop":
+        operation.allow("on-fail", "restart")
+    elif (reaction := operation.take("on-fail")) in STOP_FAILURES:
+        made.set_common(operation, "stop_failure_action", STOP_FAILURES[reaction])
+    elif reaction:
+        made.report.differs(operation, warning("import_setting", setting=f"on-fail={reaction}", name=operation.title))
+
+
+def _add_limits(made: NewResource, limits: dict[str, tuple[int, Part]]) -> None:
+    """Set the time limits, which are given in milliseconds by action, each with its source."""
+    if made.has_agent:
+        for action, (limit_ms, part) in limits.items():
+            if made.set_property(part, f"{action}_timeout_ms", limit_ms):
+                made.report.carried(part, f"{action}_timeout_ms of resource {made.name}")
+        return
+    # The other types make their health checks themselves, and have one limit for both start and stop.
+    found = [limits[action] for action in ("start", "stop") if action in limits]
+    if "stop" in limits and made.draft.type == "virtual_machine":
+        limit_ms, part = limits["stop"]
+        made.set_property(part, "stop_grace_s", limit_ms // 1000)
+    # A limit that is not given was 20 s in Pacemaker.
+    longest_ms = max(limits[action][0] if action in limits else 20_000 for action in ("start", "stop"))
+    usual_ms = made.manifest.timeouts.deadlock_timeout_ms if made.manifest is not None else 0
+    for _, part in found:
+        if made.set_common(part, "pending_timeout_ms", longest_ms) and longest_ms > usual_ms:
+            made.draft.settings["deadlock_timeout_ms"] = longest_ms

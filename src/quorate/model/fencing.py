@@ -12,6 +12,13 @@ from quorate.model.base import Value
 from quorate.model.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
+RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}
+"""The smallest and the largest value that each number in the settings of a fence device can have."""
+
+RESERVED: Final = {"action", "option", "plug", "port", "nodename"}
+"""The parameters that the cluster itself passes to a fence agent, so that people cannot set them."""
+
+_SECRET: Final = re.compile(r"pass|secret|key|token|community", re.IGNORECASE)
 _AGENT: Final = re.compile(r"fence_[a-z0-9_]{1,60}")
 
 
@@ -21,6 +28,11 @@ def is_agent(name: str) -> bool:
     A path is not a valid name, because all fence agents are directly in one folder.
     """
     return _AGENT.fullmatch(name) is not None
+
+
+def is_secret(parameter: str) -> bool:
+    """Return True if the name of a parameter looks like that of a secret."""
+    return _SECRET.search(parameter) is not None
 
 
 class FenceDevice(Value, frozen=True, kw_only=True):

@@ -12,14 +12,15 @@ from quorate.cli.terminal import write_file_text
 
 if TYPE_CHECKING:
     from quorate.importers.report import Imported
+    from quorate.model.resources.resource_type import Manifest
 
 
 @click.group("import")
 def import_() -> None:
     """Make a configuration file from the files of Pacemaker or keepalived.
 
-    The commands read only the given file, and need no cluster. The result begins with a report that says what became of
-    each line. Standard error has everything that was not carried over.
+    The commands change nothing, and need no cluster. The result begins with a report that says what became of each
+    line. Standard error has everything that was not carried over, or that has another meaning now.
     """
 
 
@@ -30,7 +31,7 @@ def pacemaker(session: Session, file: str) -> None:
     r"""Read the configuration of a Pacemaker cluster.
 
     The result is a configuration file. `cibadmin --query` writes the configuration of Pacemaker. `-`: read standard
-    input.
+    input. Run the command on a machine that has the OCF agents, so that it can check their parameters.
 
     \b
     Example:
@@ -38,7 +39,7 @@ def pacemaker(session: Session, file: str) -> None:
     """
     from quorate.importers.pacemaker import import_pacemaker
 
-    _print(session, import_pacemaker(read_text("FILE", file).encode(), file))
+    _print(session, import_pacemaker(read_text("FILE", file).encode(), file, manifest_or_reason))
 
 
 @import_.command()
@@ -56,6 +57,16 @@ def keepalived(session: Session, file: str) -> None:
     from quorate.importers.keepalived import import_keepalived
 
     _print(session, import_keepalived(read_text("FILE", file), file))
+
+
+def manifest_or_reason(type_name: str) -> Manifest | str:
+    """Return the manifest of a resource type, or the reason why this machine cannot use the type."""
+    from quorate.resources import UnknownType, find_manifest
+
+    try:
+        return find_manifest(type_name)
+    except UnknownType as problem:
+        return str(problem)
 
 
 def _print(session: Session, found: Imported) -> None:

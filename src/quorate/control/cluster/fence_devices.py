@@ -21,7 +21,7 @@ from quorate.core.fencing.targets import agent_inputs
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.fencing import FenceDevice, is_agent
+from quorate.model.fencing import RANGES, RESERVED, FenceDevice, is_agent, is_secret
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.ports.fencing import AgentAnswer
@@ -36,17 +36,10 @@ from quorate.schema.fencing import (
     NewFenceDevice,
 )
 
-RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}
-"""The smallest and the largest value that each number in the settings of a fence device can have."""
-
 SETTINGS: Final = ("agent", "action", "level", "delay_ms", "retries", "timeout_s", "managed_by")
 """The settings of a fence device, except for its plugs and the parameters of its agent."""
 
-RESERVED: Final = {"action", "option", "plug", "port", "nodename"}
-"""The parameters that the cluster itself passes to a fence agent, so that people cannot set them."""
-
 _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
-_SECRET: Final = re.compile(r"pass|secret|key|token|community", re.IGNORECASE)
 
 
 def create_device(
@@ -63,7 +56,7 @@ def create_device(
         name=request.name,
         agent=request.agent,
         plugs=plugs,
-        parameters={name: value for name, value in request.parameters.items() if not _SECRET.search(name)},
+        parameters={name: value for name, value in request.parameters.items() if not is_secret(name)},
         action=request.action,
         level=request.level,
         delay_ms=request.delay_ms,
@@ -71,7 +64,7 @@ def create_device(
         timeout_s=request.timeout_s,
         managed_by=request.managed_by,
     )
-    secrets = {**{n: v for n, v in request.parameters.items() if _SECRET.search(n)}, **request.secrets}
+    secrets = {**{n: v for n, v in request.parameters.items() if is_secret(n)}, **request.secrets}
     device = with_secrets(device, secrets, change_context)
     warnings = () if installed else (warning("fence_agent_missing", where="agent", agent=request.agent),)
     key = _key(request.name)
@@ -111,7 +104,7 @@ def change_device(
     """
     device = find_device(view, name)
     given = {**request.parameters, **request.secrets}
-    hidden = {n for n in given if n in request.secrets or n in device.secrets or _SECRET.search(n)}
+    hidden = {n for n in given if n in request.secrets or n in device.secrets or is_secret(n)}
     values = {n: v for n, v in given.items() if v is not None}
     asked = NewFenceDevice(
         name=device.name,

@@ -1,0 +1,106 @@
+"""Read the nodes of a Pacemaker cluster, and its options for quorum, fencing and placement."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.importers.cib_tree import Element
+from quorate.importers.cib_values import FALSE, TRUE, Pairs, pairs
+from quorate.importers.drafts import Drafts
+from quorate.importers.pacemaker_fencing import fences_nodes
+from quorate.importers.pacemaker_resources import read_amounts
+from quorate.importers.report import ImportReport
+from quorate.model.problems import warning
+from quorate.schema.configuration import FenceDeviceEntry, Settings
+
+INTERNAL_OPTIONS: Final = {
+    *("dc-version", "cluster-infrastructure", "cluster-name", "last-lrm-refresh", "expected-quorum-votes"),
+    *("cluster-recheck-interval", "dc-deadtime", "cluster-delay", "election-timeout", "shutdown-escalation"),
+    *("join-integration-timeout", "join-finalization-timeout", "crmd-integration-timeout", "crmd-finalization-timeout"),
+    *("transition-delay", "crmd-transition-delay", "transition-idle-timeout", "cluster-ipc-limit", "batch-limit"),
+    *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
+}
+"""The options that only concern the programs of Pacemaker, whatever their values are."""
+EQUAL_OPTIONS: Final = {
+    "no-quorum-policy": ("stop",),
+    "placement-strategy": ("default",),
+    "node-health-strategy": ("none",),
+    "symmetric-cluster": TRUE,
+    "startup-fencing": TRUE,
+    "enable-startup-probes": TRUE,
+    "stop-orphan-resources": TRUE,
+    "start-failure-is-fatal": FALSE,
+    "maintenance-mode": FALSE,
+    "stop-all-resources": FALSE,
+    "have-watchdog": FALSE,
+    "enable-acl": FALSE,
+    "shutdown-lock": FALSE,
+}
+"""The values of options, in lower case, that ask for what Quorate does anyway."""
+WITHOUT_PROOF: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
+"""The beginnings of the types that never need more than the end of the lease before they start elsewhere."""
+
+
+def read_options(report: ImportReport, cib: Element) -> Pairs:
+    """Return the options of the cluster. Those that change nothing are reported as not needed."""
+    options = pairs(report, "cluster_property_set", cib.first("crm_config"))
+    for pair in options.values():
+        value = pair.value.lower()
+        if pair.name in INTERNAL_OPTIONS or value in EQUAL_OPTIONS.get(pair.name, ()):
+            report.unneeded(pair.part)
+        elif pair.name == "no-quorum-policy":
+            report.left_out(pair.part, warning("import_quorum_policy", policy=pair.value))
+        elif pair.name == "symmetric-cluster" and pair.truth is False:
+            report.carried(pair.part, "possible_owners of all resources")
+        elif pair.name == "placement-strategy" and value in {"utilization", "balanced"}:
+            report.carried(pair.part, "capacity of nodes, and demand of groups")
+    return options
+
+
+def is_opt_in(options: Pairs) -> bool:
+    """Return True if resources may run only on the nodes that their constraints name."""
+    return "symmetric-cluster" in options and options["symmetric-cluster"].truth is False
+
+
+def uses_amounts(options: Pairs) -> bool:
+    """Return True if Pacemaker compares what resources need with the capacity of nodes."""
+    return "placement-strategy" in options and options["placement-strategy"].value.lower() != "default"
+
+
+def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[str, Settings]:
+    """Return the settings of the nodes by name. Remote nodes are reported."""
+    found: dict[str, Settings] = {}
+    for node in section.all("node"):
+        if node.take("type", "member") not in {"member", "normal"}:
+            report.left_out(node)
+            continue
+        name = node.take("uname") or node.take("id")
+        report.carried(node, f"node {name}, which must have the same name in the new cluster")
+        amounts = read_amounts(report, pairs(report, "utilization", node), used=uses_amounts(options))
+        found[name] = {"capacity": [f"{what}={amount}" for what, amount in amounts.items()]} if amounts else {}
+        for pair in pairs(report, "instance_attributes", node).values():
+            if pair.name in {"standby", "maintenance"} and pair.truth is False:
+                report.unneeded(pair.part)
+    if len(found) == 2:  # Corosync lets one of two nodes go on, and its settings are not in the CIB
+        report.differs(section, warning("import_witness"))
+    return found
+
+
+def add_proof(
+    drafts: Drafts, cib: Element, options: Pairs, devices: dict[str, FenceDeviceEntry], nodes: list[str]
+) -> None:
+    """Let groups wait for fencing if they did so in Pacemaker. Report it if that is not possible, or if it is new."""
+    report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
+    part = option.part if option is not None and option.truth is not None else cib.first("crm_config")
+    unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]
+    if not fences_nodes(options):
+        if all(one.type.startswith(WITHOUT_PROOF) for one in drafts.resources.values()):
+            report.unneeded(part)
+        else:
+            report.differs(part, warning("import_proof_needed"))
+    elif unfenced or not devices:
+        report.differs(part, warning("import_unfenced", nodes=", ".join(unfenced) or "the nodes"))
+    else:
+        for group in drafts.groups.values():
+            group.settings["required_proof"] = "fenced"
+        report.carried(part, "required_proof of all groups")

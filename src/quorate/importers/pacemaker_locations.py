@@ -1,0 +1,122 @@
+"""Carry over the location constraints of a Pacemaker cluster as possible owners, preferred owners and failback."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Mapping
+
+from quorate.importers.cib_tree import Element
+from quorate.importers.cib_values import ALWAYS, read_score
+from quorate.importers.drafts import Drafts
+from quorate.importers.pacemaker_constraints import Member, Members, are_known, leave_out
+from quorate.model.problems import warning
+
+
+def add_locations(
+    drafts: Drafts,
+    members: Members,
+    section: Element,
+    nodes: list[str],
+    *,
+    fences: Mapping[str, set[str]],
+    opt_in: bool,
+) -> None:
+    """Give the groups their scores and bans. Call this before groups are merged.
+
+    `fences` has the nodes that each fence device can fence, by its id. With `opt_in`, a resource may run only on the
+    nodes that its constraints name.
+    """
+    for constraint in section.all("rsc_location"):
+        own = constraint.take("rsc")
+        constraint.allow("resource-discovery", "always")
+        if not own:
+            leave_out(drafts, constraint, "a pattern or a set of resources")
+        elif own in fences:
+            # Any node can call a fence device. Nothing is lost if only the nodes that it fences were kept from it.
+            scores = _scores(drafts, constraint, nodes)
+            if all(score >= 0 or node in fences[own] for node, score, _ in scores):
+                drafts.report.unneeded(constraint)
+            else:
+                leave_out(drafts, constraint, "a ban on calling a fence device")
+        elif are_known(drafts, members, constraint, [own]):
+            _add_location(drafts, constraint, members[own], nodes)
+    for group in drafts.groups.values():
+        # Pacemaker starts nothing on a node whose scores add up to less than 0.
+        group.banned |= {node for node in nodes if group.scores.get(node, -1 if opt_in else 0) < 0}
+
+
+def _add_location(drafts: Drafts, constraint: Element, member: Member, nodes: list[str]) -> None:
+    name = drafts.group_of(member.first[0])
+    group, scores = drafts.groups[name], _scores(drafts, constraint, nodes)
+    for _, score, role in scores:
+        # Replicas run on the possible owners. So a ban concerns all copies, and a preference only the primary.
+        fits = role in {"", "Started"} if score < 0 else member.is_online_as(role)
+        if not fits:
+            return leave_out(drafts, constraint, f"the role {role or 'Started'}")
+    for node, score, _ in scores:
+        group.scores[node] = group.scores.get(node, 0) + score
+        if score == -ALWAYS:
+            group.banned.add(node)
+        setting = "possible_owners" if score < 0 else "preferred_owners"
+        drafts.report.carried(constraint, f"{setting} of resource {member.first[0]} and its group")
+
+
+def _scores(drafts: Drafts, constraint: Element, nodes: list[str]) -> list[tuple[str, int, str]]:
+    """Return the nodes that a constraint concerns, each with its score and role. Report all other rules."""
+    constraint.accept()
+    role, rules = constraint.take("role"), constraint.all("rule")
+    if not rules:
+        node, score = constraint.take("node"), read_score(constraint.take("score"))
+        if node in nodes and score is not None:
+            return [(node, score, role)]
+        missing = f"node {node}" if score is not None else "a score"
+        drafts.report.left_out(constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing))
+    found = []
+    for rule in rules:
+        chosen, score = _nodes_of_rule(rule, nodes), read_score(rule.take("score"))
+        if chosen is None or score is None:
+            drafts.report.left_out(rule, warning("import_attribute_rule", name=constraint.title))
+        elif not chosen:
+            drafts.report.left_out(rule, warning("import_constraint_unclear", name=constraint.title, missing="a node"))
+        else:
+            found += [(node, score, rule.take("role", role)) for node in chosen]
+    return found
+
+
+def _nodes_of_rule(rule: Element, nodes: list[str]) -> list[str] | None:
+    """Return the nodes for which a rule holds. Return None if it does more than compare the names of nodes."""
+    combine = {"and": all, "or": any}.get(rule.take("boolean-op", "and"))
+    tests = []
+    for one in rule.children:
+        operation = one.take("operation")
+        kind = one.tag, one.take("attribute"), one.take("type", "string"), one.take("value-source", "literal")
+        if kind != ("expression", "#uname", "string", "literal") or operation not in {"eq", "ne"}:
+            return None
+        tests.append((one.take("value").casefold(), operation == "eq"))
+        one.accept()
+    if combine is None or not tests:
+        return None
+    rule.accept()
+    return [node for node in nodes if combine((node.casefold() == name) == equal for name, equal in tests)]
+
+
+def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
+    """Turn the scores of each group into preferred owners and failback. Call this after groups are merged."""
+    for name, group in drafts.groups.items():
+        scores = {node: min(group.scores.get(node, 0), ALWAYS) for node in nodes if node not in group.banned}
+        if group.banned and not scores:
+            drafts.report.differs(group.source, warning("import_nowhere", name=name))
+        ranked = sorted(scores, key=lambda node: -scores[node])
+        preferred = [node for node in ranked if scores[node] > scores[ranked[-1]]]
+        if not preferred:
+            continue
+        group.settings["preferred_owners"] = [*preferred]
+        # Pacemaker returns to a node if its score is higher than the score and the stickiness at the present node.
+        returns = {
+            scores[better] > min(scores[worse] + group.stickiness, ALWAYS)
+            for better, worse in itertools.combinations([*preferred, ranked[-1]], 2)
+        }
+        if returns == {True}:
+            group.settings["auto_failback_type"] = 1
+        elif True in returns:
+            drafts.report.differs(group.source, warning("import_failback", name=name))

@@ -1,0 +1,42 @@
+"""Find the resources (primitives) of a CIB, each with its template and with what it inherits."""
+
+from __future__ import annotations
+
+from quorate.importers.cib_tree import Element
+from quorate.importers.cib_values import Pairs, pairs
+from quorate.importers.report import ImportReport
+
+
+class Primitive:
+    """A resource of Pacemaker. Its own values take precedence over those of its template, its group and the cluster."""
+
+    def __init__(self, report: ImportReport, cib: Element, element: Element) -> None:
+        self.element, self.id = element, element.take("id")
+        self._report, self._defaults = report, cib.first("rsc_defaults")
+        wanted = element.take("template")
+        templates = [one for one in cib.first("resources").all("template") if one.take("id") == wanted][:1]
+        self._sources = [element, *templates]
+        described = self._sources[-1]
+        described.accept()
+        self.family, self.agent = described.take("class"), described.take("type")
+        """The class of the resource, such as `ocf` or `systemd`, and its agent or unit."""
+        self.provider = described.take("provider") if self.family == "ocf" else ""
+        described.allow("provider", "heartbeat", "pacemaker", "")  # old tools wrote a provider for every class
+
+    def parameters(self) -> Pairs:
+        """Return the values for the agent."""
+        return pairs(self._report, "instance_attributes", *self._sources)
+
+    def amounts(self) -> Pairs:
+        """Return how much of a node's capacity the resource needs."""
+        return pairs(self._report, "utilization", *self._sources)
+
+    def meta(self) -> Pairs:
+        """Return the values that tell Pacemaker how to treat the resource."""
+        around = self.element.parent
+        inherited = [around] if around is not None and around.tag != "resources" else []
+        return pairs(self._report, "meta_attributes", *self._sources, *inherited, self._defaults)
+
+    def operations(self) -> list[Element]:
+        """Return the operations, those of the resource before those of its template."""
+        return [one for source in self._sources for one in source.first("operations").all("op")]

@@ -1,0 +1,266 @@
+"""Choose the resource type for an agent of Pacemaker, and turn the parameters of the agent into properties.
+
+Every property is checked against the definition of its type, as the cluster will check it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from pathlib import PurePosixPath
+from typing import Final
+
+from quorate.importers.cib_values import Pairs
+from quorate.importers.drafts import DraftResource, whole_number
+from quorate.importers.pacemaker_primitives import Primitive
+from quorate.importers.report import ImportReport, Part
+from quorate.model.base import LocalValue
+from quorate.model.common_properties.resources import RESOURCE_PROPERTIES
+from quorate.model.problems import warning
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, check_value
+from quorate.model.resources.replication import AGENT_TYPES
+from quorate.model.resources.resource_type import Manifest
+
+FindType = Callable[[str], Manifest | str]
+"""Returns the manifest of the type with this name, or the reason why this machine cannot use the type."""
+
+FILE_SYSTEMS: Final = {"ext4", "xfs", "btrfs", "nfs", "cifs"}
+DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
+"""The options of `mount` with which the agent Filesystem lets people name a device."""
+LIBVIRT: Final = "qemu:///system"
+COLLECTIVE_UNITS: Final = {
+    "postgresql": "postgresql@15-main",
+    "openvpn": "openvpn@NAME",
+    "postfix": "postfix@-",
+    "tor": "tor@default",
+}
+"""The units of Debian that only start other units, each with the unit that runs the service."""
+OTHER_UNITS: Final = (".socket", ".timer", ".mount", ".automount", ".path", ".target", ".swap", ".slice", ".scope")
+INDEPENDENT_AGENTS: Final = {"Dummy", "Stateful"}
+"""The agents of the provider `pacemaker` that do not serve Pacemaker itself."""
+COMMON: Final = {one.name: one for one in RESOURCE_PROPERTIES}
+
+
+class Conversion(LocalValue):
+    """A type of Quorate that takes the place of an agent."""
+
+    type: str
+    names: Mapping[str, str]
+    """The properties of the type, by the names of the agent's parameters."""
+    equal: Mapping[str, tuple[str, ...]] = {}
+    """The values of other parameters with which the agent does the same as the type."""
+    defaults: Mapping[str, str] = {}
+    """The properties for which the agent has another default than the type."""
+
+
+ADDRESS: Final = Conversion(
+    "ip_address",
+    {"ip": "address", "ipv6addr": "address", "nic": "network", "cidr_netmask": "prefix_length"},
+)
+FILE_SYSTEM: Final = Conversion(
+    "file_system", {"device": "device", "directory": "mount_point", "fstype": "file_system", "options": "options"}
+)
+VOLUME_GROUP: Final = Conversion(
+    "lvm_volume_group",
+    {"volgrpname": "volume_group", "vgname": "volume_group"},
+    {"exclusive": ("true", "yes", "1"), "vg_access_mode": ("system_id",), "activation_mode": ("exclusive",)},
+)
+MACHINE: Final = Conversion(
+    "virtual_machine",
+    {"config": "definition", "migrate_options": "migration_options"},
+    {"hypervisor": (LIBVIRT,), "force_stop": ("false", "no", "0")},
+)
+PGSQL: Final = Conversion(
+    "postgresql",
+    {"pgdata": "data_folder", "pgport": "port", "pgdba": "user"},
+    {"rep_mode": ("sync",)},
+    {"data_folder": "/var/lib/pgsql/data"},
+)
+PGSQLMS: Final = Conversion(
+    "postgresql",
+    {"pgdata": "data_folder", "datadir": "data_folder", "pgport": "port", "system_user": "user"},
+    defaults={"data_folder": "/var/lib/pgsql/data"},
+)
+REDIS: Final = Conversion("redis", {"port": "port", "user": "user"})
+
+
+class NewResource:
+    """A resource that is being filled. It takes only values that the cluster will accept, and reports all others."""
+
+    def __init__(self, report: ImportReport, name: str, type_name: str, manifest: Manifest | None) -> None:
+        self.report, self.name, self.manifest = report, name, manifest
+        """`manifest` is None if this machine does not have the type. Then properties cannot be checked."""
+        self.draft = DraftResource(type_name)
+
+    @property
+    def has_agent(self) -> bool:
+        """True if an OCF agent runs the resource."""
+        return self.draft.type.startswith(("ocf:", AGENT_TYPES))
+
+    def set_property(self, part: Part, name: str, value: PropertyValue) -> bool:
+        """Set a property of the type, and return True. If the type does not accept the value, report `part`."""
+        if self.manifest is None:
+            secret = "passw" in name.lower()  # the same rule makes the property of an agent secret
+            definition = PropertyDefinition(name=name, kind=PropertyKind.STRING, words="", secret=secret)
+        elif found := [one for one in self.manifest.properties if one.name == name]:
+            definition = found[0]
+        else:
+            self.report.left_out(
+                part, warning("import_parameter", parameter=name, name=self.name, type=self.draft.type)
+            )
+            return False
+        if definition.secret:
+            self.need_secret(part, name)
+            return True
+        if definition.kind is PropertyKind.INTEGER and isinstance(value, str) and whole_number(value) is not None:
+            value = int(value)
+        if self.manifest is not None and not self._fits(part, definition, value):
+            return False
+        self.draft.properties[name] = value
+        part.accept()
+        return True
+
+    def set_common(self, part: Part, name: str, value: PropertyValue) -> bool:
+        """Set a property that every resource has, and return True. If the value is not allowed, report `part`."""
+        if not self._fits(part, COMMON[name], value):
+            return False
+        self.draft.settings[name] = value
+        self.report.carried(part, f"{name} of resource {self.name}")
+        return True
+
+    def need_secret(self, part: Part, name: str) -> None:
+        """Name a secret in the file, and tell the administrator to give its value."""
+        self.draft.secrets.append(name)
+        self.report.differs(part, warning("import_secret", secret=name, name=self.name))
+
+    def require_the_rest(self, part: Part) -> None:
+        """Report the properties that the type requires, and that the source does not have."""
+        for one in self.manifest.properties if self.manifest is not None else ():
+            if one.required and one.name not in (*self.draft.properties, *self.draft.secrets):
+                if one.secret:
+                    self.need_secret(part, one.name)
+                else:
+                    self.report.differs(part, warning("import_property_missing", property=one.name, name=self.name))
+
+    def _fits(self, part: Part, definition: PropertyDefinition, value: PropertyValue) -> bool:
+        problems = check_value(definition, value, "")
+        for problem in problems:
+            self.report.left_out(part, warning("import_value", setting=part.title, name=self.name, why=problem.what))
+        return not problems
+
+
+def new_resource(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
+    """Return the resource for a primitive that runs on one node. Return None, and report it, if no type can run it."""
+    element, agent, given = primitive.element, primitive.agent, primitive.parameters()
+    match primitive.family, primitive.provider:
+        case "ocf", "heartbeat" if conversion := _conversion(agent, given):
+            made = _converted(report, find, name, conversion, given)
+            if conversion is MACHINE:
+                _complete_machine(made, primitive, given)
+        case "ocf", provider if provider != "pacemaker" or agent in INDEPENDENT_AGENTS:
+            made = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
+            if made.manifest is not None and (promote := made.manifest.find("promote")) and promote.default:
+                made.draft.properties["promote"] = False  # Pacemaker promotes only copies of a promotable clone
+        case "systemd" | "service" | "lsb" | "upstart", _ if "/" not in agent and not agent.endswith(OTHER_UNITS):
+            unit = agent.removesuffix(".service")
+            made = _empty(report, find, name, f"systemd:{unit}", element)
+            if unit in COLLECTIVE_UNITS:
+                real = COLLECTIVE_UNITS[unit]
+                report.differs(element, warning("import_collective_unit", name=name, unit=unit, real=real))
+            elif primitive.family != "systemd":
+                report.differs(element, warning("import_init_script", name=name, script=agent, unit=unit))
+        case _:
+            kind = ":".join(filter(None, (primitive.family, primitive.provider, agent))) or "none"
+            report.left_out(element, warning("import_no_type", name=element.title, agent=kind))
+            return None
+    made.require_the_rest(element)
+    return made
+
+
+def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
+    """Return the resource for the primitive of a promotable clone. Return None if no type has such replicas."""
+    element, given = primitive.element, primitive.parameters()
+    match primitive.family, primitive.provider, primitive.agent:
+        case "ocf", "heartbeat", "pgsql" | "pgsqlms" as agent:
+            made = _converted(report, find, name, PGSQL if agent == "pgsql" else PGSQLMS, given)
+            report.differs(element, warning("import_postgresql", name=name))
+        case "ocf", "heartbeat", "redis" if given.keys() <= REDIS.names.keys():
+            made = _converted(report, find, name, REDIS, given)
+            report.differs(element, warning("import_redis", name=name))
+        case "ocf", provider, agent if isinstance(find(type_name := f"{AGENT_TYPES}{provider}:{agent}"), Manifest):
+            made = _with_agent(_empty(report, find, name, type_name, element), given)
+            report.differs(element, warning("import_replicated_agent", name=name))
+        case _:
+            return None
+    if made.manifest is not None and not made.manifest.keeps_acknowledged_changes:
+        made.draft.settings["acceptable_loss"] = "any"  # under Pacemaker, a failover could lose changes, too
+    made.require_the_rest(element)
+    return made
+
+
+def _conversion(agent: str, given: Pairs) -> Conversion | None:
+    """Return the type that can take the place of an agent with these parameters."""
+    values = {name: pair.value for name, pair in given.items()}
+    match agent:
+        case "IPaddr2" | "IPaddr" | "IPv6addr":
+            return ADDRESS
+        case "Filesystem" if values.get("fstype") in FILE_SYSTEMS:
+            return None if {"bind", "loop"} & {*values.get("options", "").split(",")} else FILE_SYSTEM
+        case "LVM" | "LVM-activate" if "lvname" not in values:
+            return VOLUME_GROUP
+        case "VirtualDomain" if values.get("hypervisor", LIBVIRT) == LIBVIRT and "config" in values:
+            return MACHINE
+        case _:
+            return None
+
+
+def _empty(report: ImportReport, find: FindType, name: str, type_name: str, part: Part) -> NewResource:
+    found = find(type_name)
+    if isinstance(found, str):
+        report.differs(part, warning("import_type_unusable", name=name, type=type_name, why=found))
+    return NewResource(report, name, type_name, None if isinstance(found, str) else found)
+
+
+def _with_agent(made: NewResource, given: Pairs) -> NewResource:
+    for pair in given.values():
+        made.set_property(pair.part, pair.name, pair.value)
+    return made
+
+
+def _converted(report: ImportReport, find: FindType, name: str, conversion: Conversion, given: Pairs) -> NewResource:
+    manifest = find(conversion.type)
+    assert isinstance(manifest, Manifest), "every machine has the built-in types"
+    made = NewResource(report, name, conversion.type, manifest)
+    made.draft.properties |= conversion.defaults
+    # If two parameters have the same property, the later one in the table wins, as in the agent.
+    for pair in (given[parameter] for parameter in conversion.names if parameter in given):
+        target, value = conversion.names[pair.name], pair.value
+        option, _, rest = value.partition(" ")
+        if target == "prefix_length" and "." in value:
+            target = "subnet_mask"
+        elif target == "device" and option in DEVICE_OPTIONS:
+            value = f"{DEVICE_OPTIONS[option]}={rest.strip()}"
+        elif target == "network" and ":" in value:
+            value, _, label = value.partition(":")
+            report.differs(pair.part, warning("import_setting", setting=f"the label {label}", name=f"resource {name}"))
+        made.set_property(pair.part, target, value)
+    for pair in given.values():
+        if pair.value in conversion.equal.get(pair.name, ()):
+            report.unneeded(pair.part)
+    return made
+
+
+def _complete_machine(made: NewResource, primitive: Primitive, given: Pairs) -> None:
+    """Add the name of a virtual machine, and the address for its live migration."""
+    definition = given["config"]
+    domain = PurePosixPath(definition.value).stem
+    made.set_property(definition.part, "domain", domain)
+    made.report.differs(definition.part, warning("import_domain", name=made.name, domain=domain, file=definition.value))
+    migrates, transport = primitive.meta().get("allow-migrate"), given.get("migration_transport")
+    if migrates is not None and migrates.truth:
+        scheme = f"qemu+{transport.value}" if transport is not None and transport.value else "qemu"
+        made.set_property(migrates.part, "migrate_to", scheme + "://{node}/system")
+        made.report.carried(migrates.part, f"migrate_to of resource {made.name}")
+        if transport is not None:
+            transport.part.accept()
+    elif transport is not None:
+        made.report.unneeded(transport.part)

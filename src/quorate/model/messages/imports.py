@@ -1,0 +1,342 @@
+"""Messages about the import of configurations of Pacemaker and keepalived."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.model.messages.message import Message, Messages
+
+PROBLEMS: Final[Messages] = {
+    "import_alert_data": Message(
+        "the program {program} of alert receiver {name} gets other data than from Pacemaker",
+        cause="Quorate gives an alert to the program as JSON on standard input, and not in environment variables.",
+        remedy="change the program, and check that each node has its user {user}. Then try it on each node: quorate "
+        "alert test {name!q}",
+    ),
+    "import_apart": Message(
+        "{name} no longer says which group gives way",
+        cause="In Pacemaker, the resource in with-rsc keeps its node. In Quorate, the group that is there first keeps "
+        "it.",
+        remedy="check that both groups may be the one that waits if only one node is left",
+    ),
+    "import_attribute_rule": Message(
+        "{name} depends on a rule, and was not carried over",
+        cause="Pacemaker can choose values by time, node attributes or other expressions. Quorate has no such rules.",
+        remedy="use preferred_owners, possible_owners, sites or failback windows",
+    ),
+    "import_check": Message(
+        "the health check of {resource} runs only on the node that has the address, as user {user}",
+        cause="keepalived runs its scripts on all machines, and skips a machine on which they fail. Quorate moves the "
+        "address first, and checks then. A group returns by itself to a node on which it has failed only after "
+        "a restart of that node.",
+        remedy="check the user and the script. If the script checks a service, consider making this service a resource "
+        "of the group",
+    ),
+    "import_circle": Message(
+        "{name} was not carried over for {first} and {then}, because they would wait for each other",
+        cause="Other constraints, or the order of a group, already demand the opposite order. Resources that must run "
+        "together are one group now.",
+        remedy="decide which one starts first, and correct depends_on in the file",
+    ),
+    "import_collective_unit": Message(
+        "on Debian, the unit {unit} of resource {name} only starts other units, so the cluster will refuse it",
+        cause="The cluster must control the unit that has the processes of the service.",
+        remedy="write this unit as the type, for example systemd:{real}",
+    ),
+    "import_constraint_form": Message(
+        "{name} was not carried over, because it uses {feature}",
+        cause="Quorate has no rule with the same meaning.",
+        remedy="if the constraint is still necessary, use dependencies, possible_owners or affinity classes in the "
+        "file",
+    ),
+    "import_constraint_unclear": Message(
+        "{name} was not carried over, because it needs {missing}",
+        cause="It names something that was not carried over itself, or that is not in the file.",
+        remedy="if it is still necessary, add the missing part and a dependency in the file",
+    ),
+    "import_copies": Message(
+        "{name} runs on several nodes at the same time, and was not carried over",
+        cause="Only PostgreSQL, Redis and a few OCF agents can have replicas in Quorate. Other clones and bundles "
+        "have no equal, for example DRBD, Galera and cluster file systems.",
+        remedy="let systemd start the service on every node; if one copy is enough, add it to the file as a resource. "
+        "Do not start groups that need a DRBD device or a cluster file system",
+    ),
+    "import_domain": Message(
+        "virtual machine {name} got the name {domain}, which is only the name of its file",
+        cause="The agent VirtualDomain reads the name from the definition of the machine. An import reads only the "
+        "CIB.",
+        remedy="compare the property domain with <name> in {file}",
+    ),
+    "import_failback": Message(
+        "group {name} will not return to a better node by itself, although it sometimes did",
+        cause="In Pacemaker, the scores and the stickiness let the group return from some nodes, but not from others.",
+        remedy="to let it always return to the best preferred owner, add auto_failback_type: 1",
+    ),
+    "import_fence_agent": Message(
+        "fence device {name} was not carried over, because {agent} does not belong to the fence-agents family",
+        cause="Quorate uses the programs named fence_... of the package fence-agents.",
+        remedy="look for an agent for the same device: ls /usr/sbin/fence_*",
+    ),
+    "import_fence_level": Message(
+        "{name} was not carried over, because its node, its number or one of its devices cannot be used",
+        cause="A level needs the name of one node, a number from 1 to 9, and devices that were all carried over for "
+        "this node. A part of a level would not prove that the node is off.",
+        remedy="add the devices of this level to the file, each with its plugs and the same level",
+    ),
+    "import_fence_monitor": Message(
+        "fence device {name} will not be tested regularly",
+        cause="Pacemaker calls the monitor operation of the device. Quorate calls a device only to fence a node, or "
+        "on request.",
+        remedy="run this command regularly, for example as a scheduled job: quorate fence test {name!q}",
+    ),
+    "import_fence_needs_pacemaker": Message(
+        "fence device {name} was not carried over, because {agent} needs more of Pacemaker",
+        cause="Pacemaker lets nodes in again after such a fencing (unfencing), or runs other services for the agent.",
+        remedy="use a device that switches the power, a watchdog, or the property reservation of File System",
+    ),
+    "import_fence_off": Message(
+        "fence device {name} was not carried over, because Pacemaker does not use it",
+        cause="The device is stopped, or the options of the cluster switch fencing off. Quorate would use every "
+        "device in the file.",
+        remedy="if you want the device, create it and test it: quorate fence create",
+    ),
+    "import_fence_plugs": Message(
+        "fence device {name} was not carried over, because the file does not say clearly which plug belongs to "
+        "which node",
+        cause="Without pcmk_host_list or pcmk_host_map, Pacemaker asks the device. A guessed plug could switch off "
+        "the wrong machine.",
+        remedy="add pcmk_host_map=NODE:PLUG to the device and import again, or create the device: quorate fence create "
+        "{name!q} --agent {agent} --node NODE=PLUG",
+    ),
+    "import_fence_unused": Message(
+        "{name} will not fence {nodes}, because no level that was carried over names it",
+        cause="If a node has fencing levels, Pacemaker uses only the devices in them.",
+        remedy="if the device should fence these nodes, add their plugs and a level to the file",
+    ),
+    "import_fewer_replicas": Message(
+        "resource {name} will have no replica on {nodes}, because another resource of its group may not run there",
+        cause="In Pacemaker, such a ban only kept the primary away. In Quorate, replicas run on the possible owners.",
+        remedy="to keep these replicas, delete possible_owners, and name the other nodes as preferred_owners",
+    ),
+    "import_group_order": Message(
+        "{name} is weaker or stricter now: group {group} waits for group {other} when it starts, and does nothing else",
+        cause="A group waits for the other one until group_dependency_timeout_s is over, and then starts anyway. It "
+        "does not stop or restart with the other group.",
+        remedy="if {group} cannot work without {other}, put their resources into one group, with depends_on",
+    ),
+    "import_include": Message(
+        "the included files {files} were not read",
+        cause="An import reads one file, and the other files may be on another machine.",
+        remedy="put their contents into one file, and import it again",
+    ),
+    "import_init_script": Message(
+        "resource {name} uses the systemd unit {unit} instead of the service {script}",
+        cause="Quorate does not run init scripts. systemd makes a unit for each of them, but does not call its status "
+        "action.",
+        remedy="check on each node that the unit exists and knows its process: systemctl status {unit!q}",
+    ),
+    "import_mac_address": Message(
+        "the addresses of {name} will not have a virtual MAC address",
+        cause="With use_vmac, the MAC address moves, too. Quorate uses that of the node, and announces it after each "
+        "move.",
+        remedy="check that your routers and firewalls accept a new MAC address (gratuitous ARP)",
+    ),
+    "import_mail": Message(
+        "the mail setting {setting} was not carried over",
+        cause="keepalived sends a mail for each change. Quorate sends alerts about problems that last.",
+        remedy="create a receiver of alerts: quorate alert create NAME --mail ADDRESS",
+    ),
+    "import_majority": Message(
+        "the addresses will run only while a majority of the nodes is up",
+        cause="With keepalived, the last machine takes the addresses, even if it is only cut off from the others.",
+        remedy="use three nodes, or add a witness to two nodes: quorate quorum set --help",
+    ),
+    "import_migration": Message(
+        "resource {name} will be stopped and started when it moves, without live migration",
+        cause="Quorate does not call migrate_to and migrate_from of agents. Only the type Virtual Machine migrates, "
+        "with QEMU.",
+        remedy="plan for an interruption at each move",
+    ),
+    "import_monitor": Message(
+        "this monitor operation of resource {name} was not carried over",
+        cause="A resource has one quick and one thorough health check, on the node on which it is online.",
+        remedy="check looks_alive_poll_interval_ms and is_alive_poll_interval_ms of the resource",
+    ),
+    "import_no_instances": Message(
+        "the file has no vrrp_instance",
+        cause="Quorate takes over addresses that move between machines. Everything else stays with keepalived.",
+        remedy="give the file that has the addresses",
+    ),
+    "import_no_type": Message(
+        "{name} was not carried over, because Quorate cannot run {agent}",
+        cause="Quorate runs OCF agents and systemd services. It has no remote nodes, and does not use the node "
+        "attributes that agents such as ocf:pacemaker:ping set.",
+        remedy="choose another type, or write a unit for the service: quorate type list",
+    ),
+    "import_not_cib": Message(
+        "the file has no configuration of Pacemaker",
+        cause="The XML file has no element named configuration.",
+        remedy="write the configuration on a machine with Pacemaker: cibadmin --query > cib.xml",
+    ),
+    "import_not_keepalived": Message(
+        "the file is no configuration of keepalived: {problem}",
+        cause="A bracket or a quotation mark has no partner.",
+        remedy="check the file with keepalived --config-test",
+    ),
+    "import_not_xml": Message(
+        "the file cannot be read as XML: {problem}",
+        cause="The file is damaged or incomplete, or it contains parts that no configuration of Pacemaker has.",
+        remedy="write the configuration again: cibadmin --query > cib.xml",
+    ),
+    "import_notify": Message(
+        "the program in {setting} of {name} was not carried over",
+        cause="keepalived runs this program when an address comes or goes.",
+        remedy="add a resource that runs the service itself, such as systemd:haproxy, and let it depend on the address",
+    ),
+    "import_nowhere": Message(
+        "the constraints forbid every node for group {name}, but the file allows every node",
+        cause="Pacemaker does not start these resources. A list of possible owners cannot be empty.",
+        remedy="set possible_owners before you start the group, or delete the group from the file",
+    ),
+    "import_one_way": Message(
+        "{name} now also applies when resources stop, in the reverse order",
+        cause="The order has symmetrical=false. A dependency of Quorate always applies to both start and stop.",
+        remedy="check that the later resource may stop whenever the earlier one stops",
+    ),
+    "import_parameter": Message(
+        "{parameter} of resource {name} was not carried over, because the type {type} has no such property",
+        cause="Pacemaker passes every parameter to an agent. Quorate accepts only those that the agent declares.",
+        remedy="look for the present name of the parameter: quorate type show {type!q}",
+    ),
+    "import_postgresql": Message(
+        "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
+        "needs version 15",
+        cause="The type replaces the agent, and manages the replication itself.",
+        remedy="set access, settings and preload, and check data_folder. Start the group on the node of the present "
+        "primary (preferred_owners), and move the data folders of the other nodes aside",
+    ),
+    "import_priorities": Message(
+        "the best machine for {name} is not in the file",
+        cause="keepalived compares the priorities in the files of all machines.",
+        remedy="name the nodes in the file, the best one first: preferred_owners: [node1, node2]",
+    ),
+    "import_proof_needed": Message(
+        "Pacemaker did not fence, but some groups may wait for proof that a lost node is off",
+        cause="Disks, virtual machines, and some units and agents can go on when the lease of their node is over.",
+        remedy="add fence devices or watchdogs. This command names the groups that need them: quorate cluster status",
+    ),
+    "import_property_missing": Message(
+        "resource {name} needs the property {property}, which the file does not have",
+        cause="The type requires it. In the CIB, it is missing, not usable, or depends on a rule.",
+        remedy="add it to the properties of the resource",
+    ),
+    "import_quorum_policy": Message(
+        "no-quorum-policy={policy} was not carried over: nodes without a majority always stop their groups",
+        cause="Otherwise, a group could run on both sides of a broken network.",
+        remedy="use three nodes, or add a witness to two nodes: quorate quorum set --help",
+    ),
+    "import_recipient": Message(
+        "the recipient {recipient} of alert receiver {name} was not carried over",
+        cause="Quorate does not tell the program of a receiver who should get the alert.",
+        remedy="write the recipient into the program. To send mail without a program: quorate alert create NAME --mail "
+        "ADDRESS",
+    ),
+    "import_redis": Message(
+        "resource {name} uses the type Redis, which does not read redis.conf or the present data, and needs a password",
+        cause="The type replaces the agent, because it knows how old each replica is. A failover can still lose the "
+        "newest changes.",
+        remedy="set settings, and copy the data. To keep the agent and its files instead, write the type "
+        "ocf-replicated:heartbeat:redis, and delete the secret",
+    ),
+    "import_replicated_agent": Message(
+        "the agent of resource {name} gets fewer notices than from Pacemaker, and a failover can lose changes",
+        cause="A replica gets only the notice that another one was promoted. The cluster chooses the primary.",
+        remedy="try a failover before you rely on it. For Redis, prefer the type redis",
+    ),
+    "import_score": Message(
+        "{name} has become a class of groups, without its score {score}",
+        cause="Pacemaker adds up scores. In Quorate, a class takes precedence over preferred owners, and never moves "
+        "a group that runs.",
+        remedy="check where the groups would run: quorate explain group NAME",
+    ),
+    "import_script_shell": Message(
+        "script {name} uses the syntax of a shell, and Bash will run it",
+        cause="Some versions of keepalived give such a command to /bin/sh, and others do not use a shell.",
+        remedy="try the command in health_check by hand",
+    ),
+    "import_script_timing": Message(
+        "script {name} loses its own interval, timeout and fall, because {resource} has one health check for "
+        "all scripts",
+        cause="The check uses the shortest interval, the sum of the timeouts, and the largest number of failures.",
+        remedy="check the health_check settings of the resource",
+    ),
+    "import_script_user": Message(
+        "script {name} was not carried over, because it runs as {user}, and the health check of {resource} as "
+        "another user",
+        cause="A resource has one health check, with one user.",
+        remedy="give the script to another resource of the group as its health_check",
+    ),
+    "import_secret": Message(
+        "secret {secret} of {name} was not written to the file",
+        cause="A configuration file has the names of secrets, but not their values.",
+        remedy="give the value when you apply the file: --secret-file {name!q}/{secret}=FILE",
+    ),
+    "import_setting": Message(
+        "{setting} of {name} was not carried over",
+        cause="Quorate has no setting with the same meaning, or sets this by itself.",
+        remedy="if you need the setting, look for a similar one: quorate properties",
+    ),
+    "import_stopped": Message(
+        "resource {name} is stopped in Pacemaker, but will start with its group",
+        cause="A configuration file does not say what is online. All new groups are offline.",
+        remedy="leave its group offline, or delete the resource from the file",
+    ),
+    "import_sync_failback": Message(
+        "the instances of group {name} differ in nopreempt or preempt_delay, but a group has one setting",
+        cause="The group returns to a better node if one of its instances did.",
+        remedy="check auto_failback_type and failback_stable_s of the group",
+    ),
+    "import_track_interface": Message(
+        "nothing will watch the interface {interface} for group {name}",
+        cause="An address fails if its own interface loses its link. keepalived can track other interfaces, too.",
+        remedy="add a health_check to an address, such as command:/bin/grep -qx up "
+        "/sys/class/net/{interface}/operstate",
+    ),
+    "import_twice": Message(
+        "resource {name} was not carried over, because another resource has the type {type}",
+        cause="A cluster can have only one resource of this type.",
+        remedy="give each resource a unit of its own, for example an instance of a template",
+    ),
+    "import_type_unusable": Message(
+        "resource {name} was not checked, because this machine cannot use the type {type}: {why}",
+        cause="The import asks the agents of this machine for their parameters. The cluster refuses a type that its "
+        "nodes cannot use.",
+        remedy="install the agent here and import again, or choose another type",
+    ),
+    "import_unfenced": Message(
+        "Pacemaker fenced a lost node before a failover, but no fence device was carried over for {nodes}",
+        cause="Without a device, groups start elsewhere when the lease is over. Groups with disks, for example, wait "
+        "for a watchdog or a person.",
+        remedy="add fence devices, and give groups that must wait for them required_proof: fenced",
+    ),
+    "import_value": Message(
+        "{setting} of resource {name} was not carried over: {why}",
+        cause="The cluster would refuse this value.",
+        remedy="write an allowed value into the file",
+    ),
+    "import_virtual_server": Message(
+        "the load balancing of {name} was not carried over",
+        cause="Quorate moves services, and does not distribute connections.",
+        remedy="run a load balancer such as HAProxy as a resource that depends on the address",
+    ),
+    "import_weight": Message(
+        "a failure of script {name} now takes the address away, and does not only change the priority by {weight}",
+        cause="In keepalived, the address stays if the script fails on all machines. In Quorate, no node has it then.",
+        remedy="if the address must stay in any case, delete the script from health_check",
+    ),
+    "import_witness": Message(
+        "this cluster has two nodes: without a witness, the loss of one node can stop all groups",
+        cause="Corosync can let one of two nodes go on alone. Quorate always needs a majority.",
+        remedy="add a witness: quorate quorum set --help",
+    ),
+}
