@@ -73,6 +73,7 @@ TOGETHER = (
     ("test_two_and_light_witness",),
     (
         "test_loopback_cluster",
+        "test_health_checks",
         "test_pausing_and_returning",
         "test_witness",
         "test_light_witness_in_a_bucket",

@@ -13,7 +13,7 @@ from quorate.model.incident import Incident, IncidentGroup
 from quorate.model.problems import Problem, Severity
 
 
-def problem(code: str = "group_not_online", severity: Severity = Severity.ERROR) -> Problem:
+def problem(code: str = "group_failed", severity: Severity = Severity.ERROR) -> Problem:
     return Problem(code=code, severity=severity, what="web is not online", where="group.web", remedy="look at it")
 
 
@@ -48,7 +48,7 @@ def test_problem_that_lasts_is_told_once_and_its_end_too() -> None:
     assert cluster.at(hold_s - 1, problem()) == []
     (alert,) = cluster.at(hold_s, problem())
     assert (alert.kind, alert.what, alert.next_step, alert.began_s) == (
-        *("group_not_online", "web is not online", "look at it", 0.0),
+        *("group_failed", "web is not online", "look at it", 0.0),
     )
     assert cluster.told(hold_s) == [("Ops", "began")]
     assert cluster.at(hold_s + 1, problem()) == []
@@ -61,6 +61,12 @@ def test_problem_that_lasts_is_told_once_and_its_end_too() -> None:
     assert cluster.told(60.0) == [("Ops", "ended")]
     assert cluster.told(61.0) == []
     assert not cluster.watch.waits
+
+
+def test_group_that_is_not_online_has_time_to_start_before_an_error_is_told() -> None:
+    cluster, not_online = Cluster(), problem("group_not_online")
+    assert cluster.at(0.0, not_online) == cluster.at(START_HOLD_S - 1, not_online) == []
+    assert [alert.severity for alert in cluster.at(START_HOLD_S, not_online)] == ["error"]
 
 
 def test_short_problems_and_short_warnings_are_not_told() -> None:

@@ -29,6 +29,7 @@ from quorate.model.membership import FormingRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import Manifest
+from quorate.model.resources.units import UnitsFact, UnitState
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceSpec
 from quorate.model.shown_text import readable
 from quorate.node.service.decisions.coordinator import NodeUptimes
@@ -126,6 +127,33 @@ class GroupStage(Stage):
     def fails_to_start(self, name: str, node: str = "") -> Iterable[str]:
         self.cluster.failing[self._resource(name), self._number(node) if node else 0] = "failed"
         return ()
+
+    def cannot_start(self, name: str, node: str) -> Iterable[str]:
+        self.cluster.failing[self._resource(name), self._number(node)] = "cannot_here"
+        return ()
+
+    def starts_again(self, name: str) -> Iterable[str]:
+        resource = self._resource(name)
+        self.cluster.failing = {at: state for at, state in self.cluster.failing.items() if at[0] != resource}
+        return ()
+
+    def uses_unit(self, name: str, unit: str) -> Iterable[str]:
+        spec = self.cluster.view.resources[self._resource(name)].record
+        self.cluster.put(keys.SPEC_RESOURCE + spec.id, replace(spec, type=f"systemd:{unit}"))
+        return self.settle()
+
+    def other_type(self, name: str) -> Iterable[str]:
+        """The resource is on probation again."""
+        spec = self.cluster.view.resources[name].record
+        self.cluster.put(keys.SPEC_RESOURCE + spec.id, replace(spec, type=f"{spec.type}2"))
+        return self.settle()
+
+    def reports_unit(self, name: str, unit: str, state: str) -> Iterable[str]:
+        node = self._number(name)
+        units: dict[str, UnitState] = {f"{unit}.service": "missing" if state == "missing" else "controlled"}
+        fact = UnitsFact(node=node, incarnation=self.cluster.incarnation(node), units=units)
+        self.cluster.put(f"{keys.FACT}{node}/units", fact)
+        return self.settle()
 
     def stops_slowly(self, name: str) -> Iterable[str]:
         self.cluster.slow.add(self._resource(name))
@@ -374,6 +402,11 @@ class GroupStage(Stage):
         Verb("resource {name} of {group} {rest...}", resource),
         Verb("set {name} of {members}", group_set),
         Verb("{name} does not start on {node}", fails_to_start),
+        Verb("{name} cannot start on {node}", cannot_start),
+        Verb("{name} gets another type", other_type),
+        Verb("{name} starts again", starts_again),
+        Verb("{name} uses the unit {unit}", uses_unit),
+        Verb("{name} reports the unit {unit} as {state}", reports_unit),
         Verb("{name} starts nowhere", fails_to_start),
         Verb("{name} stops slowly", stops_slowly),
         Verb("{name} has stopped", has_stopped),

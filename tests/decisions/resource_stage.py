@@ -16,7 +16,8 @@ from quorate.core.reasons import sentence
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE
 from quorate.model.resources.dependency import parse_dependency
-from quorate.model.resources.probation import digest_of
+from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.probation import check_id_of, digest_of
 from quorate.model.resources.workload import (
     Assignment,
     FailRequest,
@@ -148,6 +149,8 @@ class ResourceStage(Stage):
     def owner_lost(self) -> Iterable[str]:
         """The group starts on another node, which knows only the records of the former owner."""
         self.assignment = Assignment(group="g", owner=2, incarnation="2.a", number=9, cause="node_lost")
+        for name, known in self.fact.resources.items() if self.fact is not None else ():
+            self.proven_anywhere[name] = frozenset({*known.proven_digests, *known.proven_checks})
         self.run, self.fact, self._shown = GroupRun("g"), None, {}
         return self.settle()
 
@@ -170,6 +173,16 @@ class ResourceStage(Stage):
         run = self.run.resources[name]
         flags = replace(run.flags, embedded="a thread hangs" if what == "fails" else "")
         self.run.reported(name, run.state, "", flags)
+        return self.settle()
+
+    def check(self, name: str, what: str) -> Iterable[str]:
+        """The host reports that the check `passes`, or that it `has failed`: no time or try is left."""
+        run, check_id = self.run.resources[name], check_id_of(self.members[name])
+        result = CheckResult(check_id=check_id, state="passing", has_passed=True)
+        if what != "passes":
+            has_passed = run.flags.check is not None and run.flags.check.has_passed
+            result = CheckResult(check_id=check_id, state="failed", problem="HTTP status 500", has_passed=has_passed)
+        self.run.reported(name, run.state, "", replace(run.flags, check=result))
         return self.settle()
 
     def maintenance(self, name: str, what: str) -> Iterable[str]:
@@ -304,6 +317,7 @@ class ResourceStage(Stage):
         Verb("somebody asks for counts", counts),
         Verb("somebody asks to fail {name}", asks_to_fail),
         Verb("something inside {name} {what}", inside),
+        Verb("the check of {name} {what...}", check),
         Verb("maintenance of {name...} {what}", maintenance),
         Verb("{name} has worked somewhere", worked),
         Verb("{name} gets the properties {rest...}", properties),

@@ -8,67 +8,143 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck, read_health_check
-from quorate.resource_host.health_check import repeat_health_check
+from quorate.model.base import replace
+from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
+from quorate.resource_host.health_check import RepeatedCheck, try_health_check
 from quorate.sdk.memory import MemoryProcesses, World
 from quorate.wire.host_channel import Open
+from quorate.wire.lease_page import boot_time_s
 
 LIMIT_S = 20.0
+HOUR_MS = 3_600_000
 
 
 @asynccontextmanager
-async def http_server(*statuses: int) -> AsyncIterator[tuple[int, list[int]]]:
-    """Answer each request with the next status, and then always with the last one. Yield the port and the answers."""
+async def http_server(*statuses: int, delay_s: float = 0.0) -> AsyncIterator[tuple[str, list[int]]]:
+    """Answer each request with the next status, and then always with the last one. Yield the URL and the answers."""
     answered: list[int] = []
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
+        await asyncio.sleep(delay_s)
         answered.append(statuses[min(len(answered), len(statuses) - 1)])
         writer.write(f"HTTP/1.1 {answered[-1]} X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n".encode())
         writer.close()
 
     async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
-        yield server.sockets[0].getsockname()[1], answered
+        yield f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}", answered
 
 
-async def first_failure(check: str, processes: MemoryProcesses | None = None, failures: int = 2) -> str:
-    """Repeat a health check until the resource has failed, and return the reason."""
-    reasons: list[str] = []
-    spec = Open(
+def with_check(check: str, *, start_ms: int = 0, interval_ms: int = 1) -> Open:
+    return Open(
         resource_id="r",
         type_name="t",
         name="r",
         properties={},
         health_check=check,
-        health_check_interval_ms=1,
-        health_check_timeout_ms=5_000,
-        health_check_failures=failures,
+        health_check_id=check,
+        health_check_interval_ms=interval_ms,
+        health_check_timeout_ms=15_000,
+        health_check_failures=2,
+        health_check_start_ms=start_ms,
     )
-    async with asyncio.timeout(LIMIT_S):
-        await repeat_health_check(spec, processes or MemoryProcesses(World()), reasons.append)
-    assert len(reasons) == 1
-    return reasons[0]
 
 
-async def test_resource_fails_after_several_http_errors_in_succession() -> None:
-    async with http_server(200, 503, 302, 503, 404) as (port, answered):
-        reason = await first_failure(f"http://127.0.0.1:{port}/health")
+@asynccontextmanager
+async def repeating(spec: Open) -> AsyncIterator[tuple[RepeatedCheck, asyncio.Queue[CheckResult | None]]]:
+    """Repeat the check of a resource that has just come online. Yield the check and what it reports."""
+    results = asyncio.Queue[CheckResult | None]()
+    check: RepeatedCheck = RepeatedCheck(lambda: results.put_nowait(check.result))
+    check.run(spec, MemoryProcesses(World()), boot_time_s())
+    try:
+        async with asyncio.timeout(LIMIT_S):
+            yield check, results
+    finally:
+        check.stop()
+
+
+async def states_until_failed(spec: Open) -> list[tuple[str, str, bool]]:
+    found: list[tuple[str, str, bool]] = []
+    async with repeating(spec) as (_, results):
+        while not found or found[-1][0] != "failed":
+            result = await results.get()
+            assert result is not None
+            found.append((result.state, result.problem, result.has_passed))
+    return found
+
+
+async def test_check_has_failed_only_after_several_errors_in_a_row() -> None:
+    async with http_server(200, 503, 302, 503, 404) as (url, answered):
+        assert await states_until_failed(with_check(url)) == [
+            ("passing", "", True),
+            ("failed", "HTTP status 404", True),
+        ]
     assert answered == [200, 503, 302, 503, 404]
-    assert reason.endswith("failed 2 times in succession: the answer has the status 404")
 
 
-async def test_resource_fails_if_no_program_accepts_connections_any_more() -> None:
-    async with http_server(200) as (port, _):
+async def test_errors_do_not_count_during_the_start_which_ends_with_the_first_success() -> None:
+    async with http_server(503, 503, 503, 503, 200, 500) as (url, _):
+        assert await states_until_failed(with_check(url, start_ms=HOUR_MS)) == [
+            ("failing", "HTTP status 503", False),
+            ("passing", "", True),
+            ("failed", "HTTP status 500", True),
+        ]
+
+
+async def test_check_fails_if_it_does_not_pass_within_the_time_for_the_start() -> None:
+    async with http_server(503) as (url, _):
+        assert (await states_until_failed(with_check(url, start_ms=50)))[-1] == ("failed", "HTTP status 503", False)
+
+
+async def test_new_or_changed_check_is_tried_at_once_and_other_changes_do_not_disturb_it() -> None:
+    async with http_server(200, 404) as (url, answered):
+        spec, processes = with_check(url, interval_ms=HOUR_MS), MemoryProcesses(World())
+        async with repeating(spec) as (check, results):
+            assert await results.get() == CheckResult(check_id=url, state="passing", has_passed=True)
+            check.run(replace(spec, name="other"), processes, boot_time_s())
+            await asyncio.sleep(0.2)
+            check.run(with_check(f"{url}/new", interval_ms=HOUR_MS), processes, boot_time_s())
+            assert await results.get() == CheckResult(
+                check_id=f"{url}/new", state="failing", problem="HTTP status 404", has_passed=True
+            )
+    assert answered == [200, 404]
+
+
+async def test_slow_answer_passes_within_the_time_limit_and_fails_after_it() -> None:
+    async with http_server(200, delay_s=5.5) as (
+        url,
+        _,
+    ):  # the HTTP library has a limit of 5 s unless it is told not to
+        spec, processes = with_check(url), MemoryProcesses(World())
+        tries = (try_health_check(one, processes) for one in (spec, replace(spec, health_check_timeout_ms=100)))
+        assert await asyncio.gather(*tries) == ["", "no answer within 100 ms"]
+
+
+@pytest.mark.parametrize("scheme", ["http", "tcp"])
+async def test_reason_says_that_the_connection_was_refused(scheme: str) -> None:
+    async with http_server(200) as (url, _):
         pass
-    assert f"tcp://127.0.0.1:{port}" in await first_failure(f"tcp://127.0.0.1:{port}")
+    spec = with_check(url.replace("http", scheme))
+    assert await try_health_check(spec, MemoryProcesses(World())) == "connection refused"
 
 
-async def test_resource_fails_if_the_command_of_its_health_check_fails() -> None:
-    codes = iter((0, 1, 0, 2, 7))
-    world = World(answer_call=lambda *_: (next(codes), False), output="checking\nthe disk is full\n")
-    reason = await first_failure("command:/usr/bin/pg_isready -q", MemoryProcesses(world))
-    assert reason.endswith("the command exited with code 7: the disk is full")
-    assert next(codes, None) is None
+@pytest.mark.parametrize(
+    ("check", "reason"),
+    [
+        ("http://127.0.0.256/", "the check has a wrong form"),
+        ("http://xn--/", "the check has a wrong form"),
+        ("command:/bin/true", "integer division or modulo by zero"),
+    ],
+)
+async def test_every_error_of_a_check_is_a_failure_with_a_reason(check: str, reason: str) -> None:
+    world = World(answer_call=lambda *_: (1 // 0, False))
+    assert await try_health_check(with_check(check), MemoryProcesses(world)) == reason
+
+
+async def test_reason_has_the_exit_code_and_the_last_line_of_a_command() -> None:
+    world = World(answer_call=lambda *_: (7, False), output="checking\nthe disk is full\n")
+    reason = await try_health_check(with_check("command:/usr/bin/pg_isready -q"), MemoryProcesses(world))
+    assert reason == "the command exited with code 7: the disk is full"
 
 
 @pytest.mark.parametrize(
@@ -81,6 +157,13 @@ async def test_resource_fails_if_the_command_of_its_health_check_fails() -> None
         ("tcp://192.0.2.80", None),
         ("tcp://192.0.2.80:70000", None),
         ("tcp://192.0.2.80:80/path", None),
+        ("tcp://db-1.example.:5432", TcpCheck("db-1.example.", 5432)),
+        ("http://127.0.0.256:80/", None),
+        ("http://127.0.0.01:80/", None),
+        ("http://192.0.2/", None),
+        ("http://[192.0.2.1]/", None),
+        ("tcp://[:::1]:80", None),
+        ("tcp://db..invalid:5432", None),
         ("http://", None),
         ("http://a b/", None),
         ("command:test", None),

@@ -22,7 +22,7 @@ def test_every_common_property_of_resources_is_documented_correctly() -> None:
         assert row[1:3] == [definition.reference_alias, definition.unit], definition.name
         if definition.default is not None:
             assert row[4] == str(definition.default), definition.name
-        if definition.minimum is not None and definition.name != "retry_period_on_failure_ms":
+        if definition.minimum is not None:
             most = "all-ones" if definition.maximum == NEVER_MS else f"{definition.maximum:g}"
             assert row[3] == f"{definition.minimum:g}–{most}", definition.name
 

@@ -24,7 +24,7 @@ from quorate.control.execution.lookup import whole_number
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import ReadContext, run_in_thread
 from quorate.control.execution.repeated import check_new_change_id, find_made_change, is_recent
-from quorate.control.execution.steady_start import wait_until_steady
+from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
@@ -190,10 +190,13 @@ class Call(LocalValue, Generic[I]):
         if done.changed and made is None:
             context.note("info", "change", operation=change_context.audit_id, author=self.author, object=done.name)
         outcome: Outcome | str = "accepted"
+        warnings = done.warnings
         if wait_s is not None and until is not None:
             condition = _lazy_condition(until, done)
             if steady:
                 outcome = await wait_until_steady(context, done.id, condition, wait_s, begun.revision)
+                if outcome == "done":
+                    warnings += tuple(await try_new_checks(context, done.id, wait_s, until_passed=True))
             else:
                 outcome = await wait_for(context, condition, wait_s, begun.revision)
         return ChangeResponse(
@@ -202,7 +205,7 @@ class Call(LocalValue, Generic[I]):
             changed=done.changed,
             outcome=outcome,
             operation=done.operation,
-            warnings=done.warnings,
+            warnings=warnings,
             problems=failure_reasons(context, done, began_s) if outcome == "failed" else (),
             objects=done.objects,
         )

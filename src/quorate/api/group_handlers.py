@@ -11,6 +11,7 @@ from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, start_change
 from quorate.control.execution.lookup import find_node, find_resource
+from quorate.control.execution.steady_start import NEW_CHECK_S, try_new_checks
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource_definition
@@ -19,7 +20,9 @@ from quorate.control.groups.start_on_node import group_online_at
 from quorate.control.history import set_properties as several
 from quorate.control.queries import resource_types
 from quorate.core.cluster_view import ClusterView
+from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.resources.probation import check_id_of
 from quorate.schema.can_run import question_about
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
@@ -145,7 +148,7 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
 
 @one_change
 async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
-    """Change properties, dependencies or possible owners of a resource."""
+    """Change properties, dependencies or possible owners of a resource. A new health check is tried at once."""
     view, objections = call.context.view, list[Problem]()
     present = find_resource(view, call.name, [])
     if present is not None and call.body.properties and not call.flag("ignore_agent"):
@@ -153,12 +156,18 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
             resource_definition.objections_of_type,
             *(call.context.types, present.name, present.type, call.body.properties, present),
         )
-    return await call.run_change(
+    check_before = check_id_of(present) if present is not None else ""
+    answer = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
             view, call.name, call.body, change_context, objections=objections
         ),
         always_met,
     )
+    now = call.context.view.resources.get(answer.id)
+    if now is None or check_id_of(now.record) == check_before:
+        return answer
+    found = await try_new_checks(call.context, answer.id, NEW_CHECK_S, until_passed=False)
+    return replace(answer, warnings=(*answer.warnings, *found))
 
 
 @one_change

@@ -29,9 +29,8 @@ COMMON_HELP: Final = {
     "Default: 2.",
     "restart_delay_limit_ms": "Never wait longer than this before a restart of the resource. Default: 30000 (30 "
     "seconds).",
-    "retry_period_on_failure_ms": "If no restarts are left, try once more to start the resource after this time. "
-    "4294967295: never. Default: 3600000 (1 hour).",
-    "retry_repeats": "Repeat the attempt after each --retry-period-on-failure-ms, not only once. Default: no.",
+    "retry_period_on_failure_ms": "If no restarts are left, the cluster tries again after 30 seconds, and then doubles "
+    "the pause up to this time. 4294967295: never try again. Default: 600000 (10 minutes).",
     "embedded_failure_action": "If only a part of the resource fails, and the resource runs on: do nothing (none), "
     "write an event (log), or treat the resource as failed (recover). Default: recover.",
     "already_running_action": "If the resource runs already when the cluster starts it: keep it running (adopt), stop "
@@ -46,6 +45,15 @@ COMMON_HELP: Final = {
     "type.",
     "is_alive_poll_interval_ms": "Time between thorough health checks of the resource. Default: set by the resource "
     "type.",
+    "health_check": "Check regularly that the resource works: http://ADDRESS:PORT/PATH, https://…, tcp://ADDRESS:PORT "
+    "or command:/PATH ARGUMENTS. A new or changed check only warns until it has passed once.",
+    "health_check_user": "Run the command of --health-check as this user. Default: nobody.",
+    "health_check_interval_ms": "Time between two tries of --health-check. Default: 10000 (10 seconds).",
+    "health_check_timeout_ms": "Count a try of --health-check as failed if it takes longer than this. Default: 5000.",
+    "health_check_failures": "Treat the resource as failed if --health-check fails this many times in a row. "
+    "Default: 3.",
+    "health_check_start_ms": "After each start, give the resource this long to pass --health-check. Default: 120000 (2 "
+    "minutes).",
     "separate_monitor": "Manage the resource in a process of its own (yes), or together with other resources (no). "
     "Default: yes for types that are not a part of Quorate.",
     "stop_failure_action": "If the resource does not stop: keep the group on this node as failed (hold), end the "

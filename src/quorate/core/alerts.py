@@ -18,6 +18,8 @@ from quorate.model.problems import Problem, Severity
 
 HOLD_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
 """For how many seconds a problem must last before it becomes an alert. Most warnings end by themselves."""
+START_HOLD_S: Final = 30.0
+"""The same for a group that is not online yet, so that an ordinary start or move wakes nobody."""
 GONE_S: Final = 10.0
 """For how many seconds a problem must be gone before its alert ends."""
 OLDEST_INCIDENT_S: Final = 3600.0
@@ -57,7 +59,7 @@ class AlertWatch(MutableState):
         made = [
             _alert(problem, make_id(), self._since[condition])
             for condition, problem in present.items()
-            if condition not in open_alerts and now_s - self._since[condition] >= HOLD_S[_severity(problem)]
+            if condition not in open_alerts and now_s - self._since[condition] >= _hold_s(problem)
         ]
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in present}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
@@ -76,6 +78,10 @@ def _alert(problem: Problem, own: str, began_s: float) -> Alert:
         next_step=problem.remedy,
         began_s=began_s,
     )
+
+
+def _hold_s(problem: Problem) -> float:
+    return START_HOLD_S if problem.code == "group_not_online" else HOLD_S[_severity(problem)]
 
 
 def _severity(problem: Problem) -> AlertSeverity:

@@ -37,9 +37,10 @@ def sentence(reason: Reason, name_of: NameOf) -> str:
 
 
 def state_words(state: ResourceState) -> str:
-    """Return the state of a resource as text that fits after "is". Say if the resource cannot run."""
+    """Return the state of a resource as text after its name, such as "is online". Say if it cannot run."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
-    return readable(shown_state(state)) + unable.get(state, "")
+    shown = shown_state(state)
+    return ("has failed" if shown == "failed" else f"is {readable(shown)}") + unable.get(state, "")
 
 
 def cause_sentence(cause: str) -> str:

@@ -32,6 +32,8 @@ def uncontrolled_unit(view: ClusterView, owner: int, units: Iterable[str]) -> Re
     for unit in units:
         for node in sorted(view.authority.up()):
             state = unit_state(view, node, unit)
+            if node == owner and state == "missing":
+                return Reason(code="unit_missing", node=node, subject=unit)
             if state not in {"controlled", "running" if node == owner else "missing"}:
                 return Reason(code="unit_not_controlled", node=node, subject=unit, detail=state or "not reported")
     return None

@@ -316,13 +316,16 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
         told = {"on_hold": "offline", "failed": "online"}.get(group.state, group.state)  # name what has failed
         return ", ".join(f"{r.name} {readable(r.state)}" for r in group.resources if r.state != told)
 
+    def restarts(group: GroupView) -> str:
+        return "".join(f"; {r.name} restarted {counted(r.restarts, 'time')}" for r in group.resources if r.restarts)
+
     rows = tuple(
         (
             group.name,
             readable(group.state),
             group.desired_state,
             owner(group),
-            differing(group) or counted(len(group.resources), "resource"),
+            (differing(group) or counted(len(group.resources), "resource")) + restarts(group),
         )
         for group in groups
     )
@@ -398,6 +401,7 @@ def _resource(resource: ResourceView) -> Page:
         ("state", f"{readable(resource.state)} (desired state: {resource.desired_state})"),
         ("owner", resource.owner or "none"),
         ("detail", resource.detail or "-"),
+        *((("health check", resource.health_check),) if resource.health_check else ()),
         *((readable(flag), flag_value or "yes") for flag, flag_value in resource.flags.items()),
         *((("state since", resource.changed_at),) if resource.changed_at else ()),
         ("restarts", str(resource.restarts)),

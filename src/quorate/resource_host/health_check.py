@@ -1,58 +1,120 @@
 """Repeat the health check that an administrator has given to a resource, while the resource is online.
 
-The check runs beside the resource type, so it never waits for calls of the type. If it fails several times in
-succession, the resource has failed.
+The check runs beside the resource type, so it never waits for calls of the type. This module only reports results.
+`core.group_run.failing` decides if a failed check is a failure of the resource.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Callable
 from typing import Final, assert_never
 
-from quorate.model.resources.health_check import CommandCheck, HealthCheck, HttpCheck, TcpCheck, read_health_check
+from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
+from quorate.resource_host.type_code import Allowance, readable
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
+from quorate.wire.lease_page import boot_time_s
 
 FIRST_ERROR: Final = 400
 """The lowest status of an HTTP answer that counts as a failure."""
+STARTING_INTERVAL_S: Final = 1.0
+"""The longest pause between two tries while the resource starts, so that the end of the start is noticed soon."""
+NEW_PROBLEMS: Final = (5, 60.0)
+"""How many results that differ only in their text are reported in how many seconds. Each is written to the database."""
 
 
 class HealthCheckFailed(Exception):
     """Raised if a health check does not succeed. The text says why."""
 
 
-async def repeat_health_check(spec: Open, processes: Processes, on_failure: Callable[[str], None]) -> None:
-    """Check the health of a resource that has just come online, again and again.
+class RepeatedCheck:
+    """Owns the task that repeats the health check of one resource. `changed` is called when `result` is new."""
 
-    Call `on_failure` once, with the reason, when the check has failed `spec.health_check_failures` times in succession.
-    Return after that, or at once if the resource has no such check.
-    """
-    check, failures, problem = read_health_check(spec.health_check), 0, ""
-    while check is not None:
-        await asyncio.sleep(spec.health_check_interval_ms / 1000)
-        try:
-            async with asyncio.timeout(spec.health_check_timeout_ms / 1000):
-                await _check(check, spec, processes)
-            failures = 0
-        except TimeoutError:
-            failures, problem = failures + 1, f"no answer within {spec.health_check_timeout_ms} ms"
-        except HealthCheckFailed as cause:
-            failures, problem = failures + 1, str(cause)
-        if failures >= spec.health_check_failures:
-            on_failure(f"the health check {spec.health_check} failed {failures} times in succession: {problem}")
-            return
+    def __init__(self, changed: Callable[[], None]) -> None:
+        self.result: CheckResult | None = None
+        self._changed = changed
+        self._task: asyncio.Task[None] | None = None
+        self._settings: tuple[object, ...] = ()
+        self._new_problems = Allowance(*NEW_PROBLEMS)
+
+    def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
+        """Try the check at once and then regularly, unless it runs with these settings already.
+
+        `online_since_s` is the boot time at which the resource came online.
+        """
+        times = spec.health_check_interval_ms, spec.health_check_timeout_ms, spec.health_check_start_ms
+        settings = (spec.health_check, spec.health_check_user, spec.health_check_failures, *times)
+        if settings != self._settings:
+            self._cancel()
+            self._settings = settings
+            work = self._repeat(spec, processes, online_since_s + spec.health_check_start_ms / 1000)
+            self._task = asyncio.create_task(work, name=f"health check {spec.resource_id}")
+
+    def stop(self) -> None:
+        """End the check and forget its result."""
+        self._cancel()
+        self.result, self._settings = None, ()
+
+    def _cancel(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+            self._task = None
+
+    async def _repeat(self, spec: Open, processes: Processes, start_ends_s: float) -> None:
+        check_id, interval_s, failures = spec.health_check_id, spec.health_check_interval_ms / 1000, 0
+        while True:
+            has_passed = self.result is not None and self.result.has_passed
+            is_starting = not has_passed and boot_time_s() < start_ends_s
+            problem = await try_health_check(spec, processes)
+            failures = failures + 1 if problem and not is_starting else 0
+            if not problem:
+                self._report(CheckResult(check_id=check_id, state="passing", has_passed=True))
+            elif failures >= spec.health_check_failures:
+                self._report(CheckResult(check_id=check_id, state="failed", problem=problem, has_passed=has_passed))
+            elif self.result is None or (self.result.check_id, self.result.state) != (check_id, "passing"):
+                self._report(CheckResult(check_id=check_id, state="failing", problem=problem, has_passed=has_passed))
+            await asyncio.sleep(min(interval_s, STARTING_INTERVAL_S) if problem and is_starting else interval_s)
+
+    def _report(self, result: CheckResult) -> None:
+        last = self.result
+        is_news = last is None or (last.check_id, last.state) != (result.check_id, result.state)
+        if is_news or (result != last and self._new_problems.take()):
+            self.result = result
+            self._changed()
 
 
-async def _check(check: HealthCheck, spec: Open, processes: Processes) -> None:
-    match check:
+async def try_health_check(spec: Open, processes: Processes) -> str:
+    """Run the health check once. Return why it has failed, or an empty text if it has passed."""
+    try:
+        async with asyncio.timeout(spec.health_check_timeout_ms / 1000):
+            await _check(spec, processes)
+    except TimeoutError:
+        return f"no answer within {spec.health_check_timeout_ms} ms"
+    except Exception as cause:  # noqa: BLE001 - otherwise an unexpected error would end the checks unnoticed
+        return readable(_reason(cause))
+    return ""
+
+
+def _reason(error: BaseException) -> str:
+    """Return why a check has failed. Libraries hide the error of the system, which says the most, behind their own."""
+    cause: BaseException | None = error
+    while cause is not None and not isinstance(cause, HealthCheckFailed):
+        if isinstance(cause, OSError) and type(cause).__module__ == "builtins" and cause.errno:
+            return os.strerror(cause.errno).lower()
+        cause = cause.exceptions[0] if isinstance(cause, BaseExceptionGroup) else cause.__cause__ or cause.__context__
+    return str(error) or repr(error)
+
+
+async def _check(spec: Open, processes: Processes) -> None:
+    match read_health_check(spec.health_check):
+        case None:
+            raise HealthCheckFailed("the check has a wrong form")
         case HttpCheck(url):
             await _request(url)
         case TcpCheck(host, port):
-            try:
-                _, writer = await asyncio.open_connection(host, port)
-            except OSError as problem:
-                raise HealthCheckFailed(str(problem)) from problem
+            _, writer = await asyncio.open_connection(host, port)
             writer.close()
         case CommandCheck(arguments):
             await _run(Program(arguments=arguments, user=spec.health_check_user, uses_cluster=False), spec, processes)
@@ -64,14 +126,12 @@ async def _request(url: str) -> None:
     import httpx2  # most resource hosts need no HTTP client
 
     # The check asks if the service works, not who answers. So certificates and proxies do not matter.
-    async with httpx2.AsyncClient(verify=False, trust_env=False) as client:
-        try:
-            async with client.stream("GET", url) as answer:  # the body can have any size, and is not read
-                status = answer.status_code
-        except httpx2.HTTPError as problem:
-            raise HealthCheckFailed(str(problem) or repr(problem)) from problem
+    # The caller has the time limit.
+    client = httpx2.AsyncClient(verify=False, trust_env=False, timeout=None)
+    async with client, client.stream("GET", url) as answer:  # the body can have any size, and is not read
+        status = answer.status_code
     if status >= FIRST_ERROR:
-        raise HealthCheckFailed(f"the answer has the status {status}")
+        raise HealthCheckFailed(f"HTTP status {status}")
 
 
 async def _run(program: Program, spec: Open, processes: Processes) -> None:

@@ -19,7 +19,7 @@ from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
 from quorate.resource_host import phases, state_machine
 from quorate.resource_host.context import LOG_LINES, LOG_TEXT_LIMIT, InstanceContext, ResourceHost
-from quorate.resource_host.health_check import repeat_health_check
+from quorate.resource_host.health_check import RepeatedCheck
 from quorate.resource_host.program_reports import ProgramReports
 from quorate.resource_host.replica import HostedReplica
 from quorate.resource_host.type_calls import NEVER_S, TypeCalls
@@ -75,8 +75,7 @@ class Instance:
         )
         self._ending: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._health_check: asyncio.Task[None] | None = None
-        """The task that repeats the additional health check while the resource is online."""
+        self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()))
         self._notice_task: asyncio.Task[None] | None = None
         """The task that gives notices to the resource type, one after the other.
 
@@ -107,6 +106,7 @@ class Instance:
             locked=resource.locked,
             found=self.found,
             maintained=resource.maintained,
+            check=self._health_check.result,
         )
 
     def change(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
@@ -133,7 +133,6 @@ class Instance:
             self.secrets = {name: secret for name, secret in self.secrets.items() if name not in at_once} | {
                 name: secret for name, secret in spec.secrets.items() if name in at_once
             }
-        self._stop_health_check()  # the next event starts it again, with the new settings
         self.handle_event(phases.MaintenanceChanged(spec.maintained))
 
     def handle_event(self, event: phases.Event) -> None:
@@ -149,13 +148,12 @@ class Instance:
             self.offline_event.set()
         else:
             self.offline_event.clear()
+        if self.resource.phase is phases.Phase.ONLINE and self.spec.health_check:
+            self._health_check.run(self.spec, self._context.processes, self.resource.since_s)
+        else:
+            self._health_check.stop()
         for effect in effects:
             self._carry_out(effect)
-        if self.resource.phase is not phases.Phase.ONLINE:
-            self._stop_health_check()
-        elif self.spec.health_check and self._health_check is None:
-            work = repeat_health_check(self.spec, self._context.processes, self._health_check_failed)
-            self._health_check = asyncio.create_task(work, name=f"health check {self.resource_id}")
         self._set_timer()
 
     async def open(self) -> None:
@@ -250,15 +248,6 @@ class Instance:
         if self.reports.uses_locks:
             self._resource_host.release_locks(self)
         self.reports = ProgramReports()
-
-    def _stop_health_check(self) -> None:
-        if self._health_check is not None:
-            self._health_check.cancel()
-            self._health_check = None
-
-    def _health_check_failed(self, detail: str) -> None:
-        self._health_check = None  # in maintenance the resource stays online, and its checks go on
-        self.handle_event(phases.FailureReported(FailureKind.GENERAL, detail))
 
     def _carry_out(self, effect: phases.Effect) -> None:
         match effect:

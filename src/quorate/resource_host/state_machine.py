@@ -96,9 +96,7 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
         case StopFailed(detail):
             if resource.phase is not Phase.TERMINATING or resource.shown.state is ReportedState.UNABLE_TO_STOP:
                 return resource, ()
-            return _with_status(
-                resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, f"it does not stop: {detail}"), now_s
-            ), (Show(),)
+            return _with_status(resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, detail), now_s), (Show(),)
         case Progress(detail):
             if resource.phase not in (Phase.STARTING, Phase.STOPPING):
                 return resource, ()

@@ -67,6 +67,8 @@ REFUSES_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
 
 MOST_REASONS: Final = 3
 """The largest number of reasons in a sentence. The first one often says the most, and the last one what follows."""
+MOST_LOGGED_LINES: Final = 30
+"""How many lines of the output of a failed call are written to the log of the node."""
 _LOG_PREFIX: Final = re.compile(r"[A-Z][a-z]{2} [ 0-9]\d \d\d:\d\d:\d\d [A-Z]+: ")
 """The time and the severity at the beginning of a log line of an agent."""
 
@@ -187,7 +189,12 @@ class OcfAgent(SandboxedService):
             self.context.report_progress(f"calling {self.manifest.name} {action}")
         environment = await self._environment(action, depth, is_probe=is_probe)
         words = (str(agent_path(self.provider, self.agent)), action)
-        return await self._run(words, environment, self.metadata.limit_ms(action))
+        end = await self._run(words, environment, self.metadata.limit_ms(action))
+        if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
+            # The reason of a failure has only the last lines, but the cause is often in an earlier one.
+            for line in [line for line in end.output.splitlines() if line.strip()][-MOST_LOGGED_LINES:]:
+                self.context.log(f"{action}: {line}", level="warning")
+        return end
 
     async def _run(self, words: tuple[str, ...], environment: dict[str, str], limit_ms: int) -> CallEnd:
         """Run the agent, or a program that stands in for one of Pacemaker."""

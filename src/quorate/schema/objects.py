@@ -135,6 +135,8 @@ class ResourceView(Value, frozen=True, kw_only=True):
     `cannot_here` (127): the resource cannot run on this node. `cannot_anywhere` (126): the resource cannot run on any
     node.
     """
+    health_check: str = ""
+    """What the additional health check has found, as words such as `passes`; empty if there is no result."""
     restarts: int = 0
     failures: FailureCounts = FailureCounts()
     changed_at: str = ""

@@ -57,7 +57,10 @@ class Wizards:
         if not has_node:
             step = min(step, 3)  # the last step must not ignore that all nodes are excluded
         if step == len(STEPS):
-            return await self._dialogs.answer(session, frame, _last_step(answers), answers)
+            asked = () if answers.get("do") == "it" else template.resources(answers)
+            chosen = [node for node in nodes if answers.get(NODE + node) != "never"]
+            note = (await self._ask_nodes(session, asked)).still_open(chosen)
+            return await self._dialogs.answer(session, frame, _last_step(answers, note), answers)
         problems, preview, findings = tuple[Problem, ...](), None, Findings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
@@ -174,7 +177,7 @@ def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mappin
     return {**answers, **chosen, **{f"{NODE}{node}": "never" for node in excluded}}
 
 
-def _last_step(answers: Mapping[str, str]) -> Dialog:
+def _last_step(answers: Mapping[str, str], note: str) -> Dialog:
     name = answers.get("name", "")
     return Dialog(
         title="Create {}",
@@ -187,6 +190,7 @@ def _last_step(answers: Mapping[str, str]) -> Dialog:
         section="groups",
         body=SeveralChanges(changes=changes_of(answers), title=f"Create {name}"),
         kept={**_kept(answers, {"start"}), "step": str(len(STEPS))},
+        note=note,
         former_step=len(STEPS) - 1,
         fields=(
             Field(

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeVar
 import msgspec
 
 from quorate.model.base import DECODING_ERRORS
+from quorate.model.resources.health_check import CheckResult
 from quorate.model.secret import Secret
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
@@ -135,6 +136,9 @@ class Open(_Message, frozen=True, tag="open"):
     health_check_interval_ms: int = 10_000
     health_check_timeout_ms: int = 5_000
     health_check_failures: int = 3
+    health_check_start_ms: int = 120_000
+    health_check_id: str = ""
+    """Identifies the settings of the health check in its results."""
     maintained: bool = False
     """True if failed health checks have no effect, because people work on the resource."""
     group_id: str = ""
@@ -267,6 +271,8 @@ class State(_Message, frozen=True, tag="state"):
     """
     maintained: bool = False
     """True if failed health checks have no effect at present."""
+    check: CheckResult | None = None
+    """The result of the additional health check, while the resource is online."""
 
 
 class ReplicaReport(_Message, frozen=True, tag="replica"):

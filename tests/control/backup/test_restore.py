@@ -408,7 +408,7 @@ def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:
 
 
 REFUSED = {
-    "name_form", "name_in_use", "type_property_unknown", "property_required", "property_range", "retry_period_short",
+    "name_form", "name_in_use", "type_property_unknown", "property_required", "property_range",
     "circular_dependency", "resource_type_form", "checkpoint_of_system",
     "backup_incomplete", "checkpoint_incomplete", "fence_agent_form", "fence_plug_form", "fence_parameter_reserved",
     "fence_out_of_range",

@@ -12,6 +12,8 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
+from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
@@ -24,10 +26,12 @@ from quorate.core.group_run import BringOnline, End, GroupRun
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.model.resources.probation import digest_of
+from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.probation import check_id_of, digest_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupFact, ResourceFact, ResourceFlags
 from quorate.node.service.host_connection import flags_of
+from quorate.output.views import page_of
 from quorate.schema.groups import MoveRequest
 from quorate.schema.resources import ResourceChange
 from quorate.wire import host_channel as channel
@@ -111,19 +115,59 @@ def said(resource: str, word: str, detail: str = "", failure: channel.FailureKin
     return channel.State(resource, 1, channel.ReportedState(word), detail, 1.0, failure=failure)
 
 
-@pytest.mark.conformance("PP-14")
-async def test_retry_period_that_is_shorter_than_the_restart_period_is_refused(world: NodeInMemory) -> None:
-    with pytest.raises(Refused) as caught:
-        await make(world, "a", {"retry_period_on_failure_ms": 60_000})
-    assert [problem.code for problem in caught.value.problems] == ["retry_period_short"]
-    await make(world, "a", {"RetryPeriodOnFailure": 60_000, "RestartPeriod": 60_000})
-    with pytest.raises(Refused) as caught:
-        await change(world, "a", common={"restart_period_ms": 60_001, "restart_backoff_factor": 0.5})
-    assert {problem.code for problem in caught.value.problems} == {"property_range"}
-    with pytest.raises(Refused) as caught:
-        await change(world, "a", common={"restart_period_ms": 60_001})
-    assert {problem.code for problem in caught.value.problems} == {"retry_period_short"}
-    assert show_resource(world, "a").common["restart_period_ms"] == 60_000
+async def test_late_retries_may_come_sooner_than_the_end_of_the_restart_period(world: NodeInMemory) -> None:
+    await make(world, "a", {"RetryPeriodOnFailure": 2_000})
+    assert show_resource(world, "a").common["retry_period_on_failure_ms"] == 2_000
+
+
+def problems_of_groups(world: NodeInMemory) -> list[str]:
+    found = cluster_status(world).problems
+    return [f"{one.severity.value}: {one.what}" for one in found if one.where.startswith(("group.", "resource."))]
+
+
+async def test_group_that_should_be_online_and_is_not_is_an_error_with_its_cause(world: NodeInMemory) -> None:
+    await make(world, "app")
+    await make(world, "extra")
+    await run_group(world)
+    online = ResourceFact(state="online")
+    assert problems_of_groups(world) == ["error: group web should be online, but is offline"]
+    await report(world, app=ResourceFact(state="cannot_here", detail="no link"), extra=online)
+    assert problems_of_groups(world) == [
+        "error: group web should be online, but is partly online: resource app: no link"
+    ]
+    await report(world, app=ResourceFact(state="failed", detail="it crashed", retry_at_s=30.0), extra=online)
+    cause = f"resource app: it crashed. The next try is at {utc_text(30)}"
+    assert problems_of_groups(world) == [f"error: group web should be online, but has failed: {cause}"]
+    await run(world, lambda view, change_context: resources.resource_offline(view, "app", change_context))
+    await report(world, app=ResourceFact(state="offline"), extra=online)
+    assert problems_of_groups(world) == ["warning: group web should be online, but these resources are not: app"]
+
+
+async def test_status_shows_restarts_and_warns_of_repeated_ones_for_a_while(world: NodeInMemory) -> None:
+    await make(world, "app")
+    await run_group(world)
+    now_s = world.wall_time_s()
+    for restarts, failed_at_s, warnings in ((1, now_s, 0), (3, now_s, 1), (3, now_s - 3600, 0)):
+        await report(world, app=ResourceFact(state="online", restarts=restarts, failed_at_s=failed_at_s))
+        assert len(problems_of_groups(world)) == warnings
+        assert f"app restarted {restarts} time" in str(page_of(cluster_status(world)))
+
+
+async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_proven(world: NodeInMemory) -> None:
+    made = await make(world, "app", {"health_check": "http://web/"})
+    await run_group(world)
+    check_id = check_id_of(world.view.resources[made.id].record)
+    flags = ResourceFlags(check=CheckResult(check_id=check_id, state="failing", problem="HTTP status 404"))
+    started = wait.group_online(world.group_id("web"))
+    await report(world, app=ResourceFact(state="online", flags=flags))
+    (warning,) = await try_new_checks(world, made.id, 0.0, until_passed=True)
+    assert "has never passed: HTTP status 404" in warning.what
+    assert problems_of_groups(world) == [f"warning: {warning.what}"]
+    assert await wait_until_steady(world, made.id, started, 0.0) == "done"
+    await report(world, app=ResourceFact(state="online", flags=flags, check_is_proven=True))
+    cause = "the health check of resource app has not passed since the start: HTTP status 404"
+    assert problems_of_groups(world) == [f"error: group web should be online, but is still starting: {cause}"]
+    assert await wait_until_steady(world, made.id, started, 0.0) == "pending"
 
 
 async def test_start_order_that_forms_a_circle_with_dependencies_is_refused(world: NodeInMemory) -> None:

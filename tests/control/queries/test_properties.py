@@ -57,7 +57,7 @@ REFERENCE = {
     "resource": """
         Name Id Type Description State OwnerGroup OwnerNode CoreResource LooksAlivePollInterval IsAlivePollInterval
         PendingTimeout=180000 DeadlockTimeout=300000 RestartAction=2 RestartDelay RestartPeriod=900000
-        RestartThreshold=3 RetryPeriodOnFailure=3600000 PersistentState SeparateMonitor
+        RestartThreshold=3 RetryPeriodOnFailure=600000 PersistentState SeparateMonitor
         EmbeddedFailureAction=recover MonitorProcessId LastOperationStatusCode ResourceSpecificData1
         ResourceSpecificData2 ResourceSpecificStatus StatusInformation ResourceClass Subclass Characteristics Flags
         RequiredDependencyTypes RequiredDependencyClasses RegistryCheckpoints CryptoCheckpoints DumpServices

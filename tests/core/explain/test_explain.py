@@ -95,13 +95,12 @@ def test_failed_group_explains_the_error_and_that_the_failover_limit_is_reached(
     cluster.fact(states="failed", gives_up=Reason(code="resource_failed_for_good", subject="addr", detail="exit 1"))
     assert cluster.decide() is None, "the coordinator leaves it"
     found = explained(cluster)
-    assert "resource addr is failed" in found.why_not_running
-    assert "resource site is failed, waiting for resource addr" in found.why_not_running
-    assert "the group failed over 1 time within 6 h, and the limit is 1" in found.why_not_running
-    assert any("exit 1" in why for why in found.why_not_running)
-    assert (
-        "correct the cause, then start the group and reset the count: quorate group online 'g'" in found.what_would_help
+    assert found.why_not_running == (
+        "resource addr has failed",
+        "resource site has failed, waiting for resource addr",
+        "the group stays on its owner: it failed over 1 time within 6 h, and the limit is 1",
     )
+    assert "correct the cause of the failure of resource addr, then: quorate group online 'g'" in found.what_would_help
 
 
 def test_failed_group_explains_that_no_other_node_can_take_it() -> None:

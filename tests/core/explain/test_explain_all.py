@@ -155,7 +155,7 @@ def test_failed_resource_explains_its_dependency_and_its_remaining_restarts() ->
     cluster.assigned(1)
     cluster.fact(states="failed")
     found = resource(cluster, "site")
-    assert "on node n1, the resource is failed" in found.why_so
+    assert "on node n1, the resource has failed" in found.why_so
     assert "the resource depends on addr, which is not online yet" in found.waits_for
     assert found.if_it_fails[0] == "restarts left on this node: 3 of 3 within 900 s"
     assert any("probation" in line for line in found.if_it_fails)

@@ -240,7 +240,7 @@ def test_failed_resource_restarts_after_its_restart_delay() -> None:
 @pytest.mark.parametrize("state", ["cannot_here", "cannot_anywhere"])
 def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(state: str) -> None:
     """If a link is down for half a minute, an address must not stay offline for good."""
-    host = Host(spec("a", retry_period_on_failure_ms=60_000))
+    host = Host(spec("a"))
     host.settle()
     host.told.clear()
     host.run.reported("a", state, "no link")  # type: ignore[arg-type]
@@ -248,8 +248,8 @@ def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(
     assert host.told == []
     assert host.fact is not None
     assert (host.fact.gives_up is not None) == (state == "cannot_here")
-    assert host.due == host.now + 60
-    host.now += 59
+    assert host.due == host.now + 30
+    host.now += 29
     host.settle()
     assert host.told == []
     host.now += 1

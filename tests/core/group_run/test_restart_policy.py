@@ -20,50 +20,40 @@ def spec(**fields: object) -> ResourceSpec:
     st.integers(0, 4),
     st.sampled_from([0, 500, 3_000]),
     st.integers(0, 2),
-    st.booleans(),
 )
 def test_resource_never_restarts_more_often_than_its_threshold_allows(
-    history: list[tuple[float, bool, bool]], threshold: int, period_ms: int, action: int, repeats: bool
+    history: list[tuple[float, bool, bool]], threshold: int, period_ms: int, action: int
 ) -> None:
-    """In each step time passes, the node is paused or not, and a restart that is due succeeds or fails.
-
-    After the last restart there is only one late retry, unless retries repeat.
-    """
+    """In each step time passes, the node is paused or not, and a restart that is due succeeds or fails."""
     rules = spec(
         restart_action=action,
         restart_threshold=threshold,
         restart_period_ms=period_ms,
         restart_delay_ms=100,
         retry_period_on_failure_ms=max(period_ms, 4_000),
-        retry_repeats=repeats,
     )
-    counts, now, failed = Counts(), 0.0, True
+    counts, now = Counts(), 0.0
     decided: list[float] = []
-    retries_of_this_failure = 0
     for passed, paused, works in history:
         now += passed
-        if not failed:
-            failed, retries_of_this_failure = True, 0
         before = counts
         counts = update_counts(counts, rules, "failed", now, paused=paused)
         if len(before.restarts) < len(counts.restarts) or (counts.restart_at is not None and before.restart_at is None):
             assert action != 0
             assert not paused
-        if before.restart_at is None and counts.restart_at is not None:
-            if counts.no_restart_reason:
-                retries_of_this_failure += 1
-                assert repeats or retries_of_this_failure == 1, "that attempt is final"
-            else:
-                decided.append(now)
+        if before.restart_at is None and counts.restart_at is not None and not counts.no_restart_reason:
+            decided.append(now)
         if paused and before.restart_at is not None and counts.restart_at is None and not before.no_restart_reason:
             decided.pop()  # the restart did not take place
+        if action and not paused:
+            assert (counts.restart_at, counts.retry_at) != (None, None), "a failed resource is never given up"
         assert len(counts.restarts) <= threshold
         window = [at for at in decided if period_ms == 0 or now - at < period_ms / 1000]
         assert len(window) <= threshold
         if counts.restart_at is not None and now >= counts.restart_at and not paused:
-            counts = started(counts)
+            counts = started(counts, now)
             if works:
-                counts, failed = came_online(counts), False
+                counts = came_online(counts)
     if action != 2:
         assert not gives_up(counts, rules, "failed")
 

@@ -215,7 +215,7 @@ class NodeInMemory:
             owner=owner,
             incarnation=f"{owner}.a",
             number=number,
-            **fields,  # type: ignore[arg-type]
+            **{"clear_failures": self.view.intent(known.id).clear_failures, **fields},  # type: ignore[arg-type]
         )
         await self.put((keys.ASSIGNMENT + known.id, made))
 

@@ -102,9 +102,9 @@ def node_states(lab: Lab, on: int = 1) -> dict[str, str]:
     return {node["name"]: node["state"] for node in shown(lab, "node", "list", on=on).get("nodes", ())}
 
 
-def run_program(lab: Lab, group: str, command: str, *options: str, on: int = 1) -> None:
+def run_program(lab: Lab, group: str, command: str, *options: str, on: int = 1, resource: str = "sleeper") -> None:
     """Create a group with one program, and bring the group online. `options` are those of `group create`."""
     quorate_output(lab, on, "group", "create", group, *options)
     words = ("--group", group, *A_PROGRAM, "--set", f"command_line={command}")
-    quorate_output(lab, on, "resource", "create", "sleeper", *words)
+    quorate_output(lab, on, "resource", "create", resource, *words)
     quorate_output(lab, on, "group", "online", group, "--wait")

@@ -17,7 +17,7 @@ from quorate.control.queries.availability import list_availability
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord, SuspicionRecord
-from quorate.model.resources.workload import ResourceFact
+from quorate.model.resources.workload import ResourceFact, ResourceState
 from quorate.node.tasks.availability import AvailabilityTask
 from quorate.output.availability import availability_page
 from quorate.output.page import Page
@@ -117,6 +117,31 @@ async def test_time_in_which_people_keep_a_group_offline_does_not_lower_its_avai
     (one,) = (await list_availability(world, None)).groups
     assert (one.available, one.expected_s, one.interrupted_s) == (0.990033, 1505, 15)
     assert await causes(world) == {"on_request": (1, 2010), "resource_failure": (1, 15)}
+
+
+@pytest.mark.parametrize(("state", "cause"), [("offline", "other"), ("failed", "resource_failure")])
+async def test_group_that_does_not_start_on_request_has_an_outage_from_the_request_on(
+    world: NodeInMemory, state: ResourceState, cause: str
+) -> None:
+    follower = Follower(world)
+    await follower.write()
+    await run(world, lambda v, c: group_offline(v, "web", c))
+    await world.report_desired_states("web")
+    follower.see()
+    world.now_s += 1000
+    await run(world, lambda v, c: group_online(v, "web", c))
+    follower.see()
+    world.now_s += 5
+    await world.report_states("web", {"site": state})
+    follower.see()
+    world.now_s += 95
+    await follower.write()
+    assert await causes(world) == {"on_request": (1, 1000), cause: (1, 100)}
+    world.now_s += 60
+    await world.report_desired_states("web")
+    follower.see()
+    await follower.write()
+    assert await causes(world) == {"on_request": (1, 1000), cause: (1, 160)}
 
 
 async def test_restart_that_is_over_before_its_report_counts_as_well(world: NodeInMemory) -> None:

@@ -1,13 +1,19 @@
-"""Wait until a start has lasted for some time, because a program can end again soon after its start (decision 0154)."""
+"""Wait until a start has lasted for some time, because a program can end again soon after its start (decision 0154).
+
+A start also includes the first pass of the health check (decision 0214).
+"""
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, resource_fact
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.health_check import check_result, check_warnings
+from quorate.model.problems import Problem
 from quorate.model.resources.workload import ResourceSpec
 
 STEADY_S = 2.0
@@ -20,6 +26,9 @@ RECENT_START_S = 60.0
 
 The clocks of two nodes differ by much less than this time.
 """
+
+NEW_CHECK_S = 6.0
+"""For how many seconds a command waits for a health check that has never passed. A try takes 5 s at most by default."""
 
 Starts = dict[str, tuple[int, float]]
 """Resources whose program could soon end again.
@@ -34,12 +43,18 @@ async def wait_until_steady(
     """Return the same outcome as `wait_for`, but `done` only if the started programs still run after `STEADY_S`.
 
     `started` is the id of a group or resource. If a program ends meanwhile, the wait begins again with the program's
-    next start.
+    next start. A resource with a proven health check has started only when the check has passed.
     """
+
+    def is_ready(view: ClusterView) -> Outcome:
+        outcome = condition(view)
+        awaited = (spec.critical and resource_fact(view, spec).awaits_check for spec in _members(view, started))
+        return "pending" if outcome == "done" and any(awaited) else outcome
+
     clock = asyncio.get_running_loop()
     end_s = clock.time() + limit_s
     while True:
-        outcome = await wait_for(context, condition, max(end_s - clock.time(), 0.0), revision)
+        outcome = await wait_for(context, is_ready, max(end_s - clock.time(), 0.0), revision)
         starts = _recent_starts(context, context.view, started)
         if outcome != "done" or not starts:
             return outcome
@@ -53,12 +68,35 @@ async def wait_until_steady(
             return "done" if left_s >= STEADY_S and not context.changes.closed else "pending"
 
 
+async def try_new_checks(context: Context, changed: str, limit_s: float, *, until_passed: bool) -> list[Problem]:
+    """Wait a moment for the health checks of a group or resource that have never passed. Return a warning for each.
+
+    The wait ends with the first result of each check, or with its first success if `until_passed` is True.
+    """
+
+    def are_tried(view: ClusterView) -> Outcome:
+        for spec in _members(view, changed):
+            fact = resource_fact(view, spec)
+            result = check_result(spec, fact)
+            is_tried = result is not None and (fact.check_is_proven or not until_passed)
+            if spec.health_check and fact.state == "online" and not is_tried:
+                return "pending"
+        return "done"
+
+    await wait_for(context, are_tried, min(limit_s, NEW_CHECK_S))
+    view = context.view
+    return [one for spec in _members(view, changed) for one in check_warnings(spec, resource_fact(view, spec))]
+
+
+def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec]:
+    resource = view.resources.get(group_or_resource)
+    return [resource.record] if resource is not None else view.resources_of.get(group_or_resource, {}).values()
+
+
 def _recent_starts(context: Context, view: ClusterView, started: str) -> Starts:
     """Return the resources that have a program and came online a short time ago."""
-    resource = view.resources.get(started)
-    members = [resource.record] if resource is not None else view.resources_of.get(started, {}).values()
     found: Starts = {}
-    for spec in members:
+    for spec in _members(view, started):
         fact, assignment = resource_fact(view, spec), assignment_of(view, spec.group)
         recent = fact.state == "online" and context.wall_time_s() - fact.changed_at_s < RECENT_START_S
         if recent and assignment is not None and _may_end(context, spec):

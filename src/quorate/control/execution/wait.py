@@ -20,6 +20,7 @@ from quorate.control.execution.group_state import (
 )
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.placement.choose import place
 from quorate.core.quorum.light_witness_view import record_settled
@@ -299,7 +300,7 @@ def node_restarted(node: int, former: str) -> Condition:
 def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     """Return True if a resource that should be online has failed for good, and the group stays on its node."""
     assignment = assignment_of(view, group)
-    if assignment is None or assignment.is_moving:
+    if assignment is None or assignment.is_moving or group not in view.groups:
         return False
     if not is_acknowledged(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
@@ -307,8 +308,8 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     if fact is None:
         return False
     if fact.gives_up is not None:
-        limit = _limit(view, group)
-        return len(assignment.failovers) >= limit or len(view.authority.up()) < 2
+        is_at_limit = len(counted_failovers(view, assignment)) >= failover_limit(view, view.groups[group].record)
+        return is_at_limit or len(view.authority.up()) < 2
     members = view.resources_of.get(group, {}).values()
     intent = view.intent(group)
     # `gives_up` stays None with restart action 0 or 1, after the report "cannot run anywhere" (126), and on probation.
@@ -320,12 +321,6 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
         and resource_fact(view, member).exhausted
         for member in members
     )
-
-
-def _limit(view: ClusterView, group: str) -> int:
-    known = view.groups.get(group)
-    threshold = known.record.failover_threshold if known else None
-    return threshold if threshold is not None else max(len(view.nodes) - 1, 0)
 
 
 def _nodes_to_wait_for(view: ClusterView) -> dict[int, Known[NodeSpec]]:

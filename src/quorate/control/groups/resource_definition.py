@@ -46,9 +46,6 @@ from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
 from quorate.schema.resources import NewResource, ResourceChange
 
-_PERIODS: Final[dict[str, PropertyValue]] = {
-    d.name: d.default for d in RESOURCE_PROPERTIES if d.name in {"restart_period_ms", "retry_period_on_failure_ms"}
-}
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
     d.name: d.default for d in RESOURCE_PROPERTIES if d.name in {"standbys", "acceptable_loss"}
 }
@@ -102,7 +99,7 @@ def create_resource(
         problems += instance_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name)
     values, faults = _read_common(request.common, manifest)
-    problems += faults or _retry_problems(_PERIODS | values)
+    problems += faults
     problems += _action_problems(manifest, values) if manifest is not None else []
     problems += _loss_problems(manifest, values.get("acceptable_loss", "none")) if manifest is not None else []
     problems += _replica_warnings(manifest, values) if manifest is not None and not faults else []
@@ -167,7 +164,7 @@ def change_resource(
         problems += check_properties(manifest, properties, sealed=kept)
         properties = {name: value for name, value in properties.items() if name not in secrets}
     values, faults = _read_common(request.common, manifest)
-    problems += faults or _retry_problems({name: getattr(spec, name) for name in _PERIODS} | values)
+    problems += faults
     problems += _action_problems(manifest, values) if manifest is not None else []
     loss = values.get("acceptable_loss", spec.acceptable_loss)
     problems += _loss_problems(manifest, loss) if manifest is not None else []
@@ -302,7 +299,6 @@ def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> lis
     Without a manifest, only the rules that hold for all resource types are checked.
     """
     problems = name_problems(spec.name, "name") + record_problems(RESOURCE, spec, RESOURCE_PROPERTIES)
-    problems += _retry_problems({name: getattr(spec, name) for name in _PERIODS})
     if manifest is not None:
         problems += check_properties(manifest, spec.properties, sealed=spec.secrets)
         problems += clear_secret_problems(manifest, spec)
@@ -322,17 +318,6 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
         is_replicated=manifest.is_replicated,
         keeps_acknowledged_changes=manifest.keeps_acknowledged_changes,
     )
-
-
-def _retry_problems(values: Mapping[str, PropertyValue]) -> list[Problem]:
-    """Return a problem if the late retry comes within the period in which restarts are counted.
-
-    WSFC has the same rule for RetryPeriodOnFailure (behaviours 05 §4).
-    """
-    period, retry = values["restart_period_ms"], values["retry_period_on_failure_ms"]
-    if not isinstance(period, int) or not isinstance(retry, int) or retry >= period:
-        return []
-    return [error("retry_period_short", where="common.retry_period_on_failure_ms", retry_ms=retry, period_ms=period)]
 
 
 def _action_problems(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:

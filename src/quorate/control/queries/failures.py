@@ -1,4 +1,4 @@
-"""Count failures of resources on the owner and on other nodes, and find the flags of resources and groups (FR-21).
+"""Count failures of resources on all nodes, and find the flags and problems of resources and groups (FR-21).
 
 Every node that ran a group has left a last report about the group. When somebody clears the failure counts, all earlier
 failures stop counting, no matter on which node they happened (behaviours 03 §7.3). `core.group_run` decides when a
@@ -11,12 +11,18 @@ from collections.abc import Iterable, Iterator
 from typing import Literal
 
 from quorate.control.execution.group_state import assignment_of, shown_fact
+from quorate.control.execution.read_context import utc_text
 from quorate.control.groups.resource_maintenance import maintenance_words
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.health_check import check_warnings, check_words
 from quorate.core.group_run.probation import on_probation
-from quorate.model.problems import Problem, warning
-from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec, should_be_online
-from quorate.schema.objects import FailureCounts
+from quorate.core.group_run.start_order import StartOrder
+from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.core.reasons import in_words, node_name
+from quorate.model.problems import Problem, error, warning
+from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, ResourceFact, ResourceSpec, should_be_online
+from quorate.model.shown_text import counted, readable
+from quorate.schema.objects import FailureCounts, GroupView
 
 Flag = Literal[
     "locked",
@@ -55,18 +61,6 @@ def sum_of_failures(counts: Iterable[FailureCounts]) -> FailureCounts:
     return FailureCounts(this_node=sum(c.this_node for c in found), other_nodes=sum(c.other_nodes for c in found))
 
 
-def counted_failovers(view: ClusterView, group: str) -> int:
-    """Return how many failovers count against the group's failover threshold (behaviours 03 §8.4).
-
-    Only failovers that failed resources caused are counted. The period in which such a failover counts may have ended
-    since the owner last reported.
-    """
-    assignment = assignment_of(view, group)
-    if assignment is None or assignment.clear_failures != view.intent(group).clear_failures:
-        return 0
-    return len(assignment.failovers)
-
-
 def resource_flags(view: ClusterView, resource: ResourceSpec) -> dict[str, str]:
     """Return the flags of a resource, each with its explanation. An explanation can be empty."""
     return {flag: words for flag, words in _flags(view, resource)}  # noqa: C416 - dict() would not be one of str
@@ -92,12 +86,13 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
         yield "on_probation", "it has not been online yet with its present configuration"
 
 
-def failure_problems(view: ClusterView) -> list[Problem]:
+def failure_problems(view: ClusterView, wall_s: float) -> list[Problem]:
     """Return the failures of resources that an administrator might not notice from the states of groups."""
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
         resource = known.record
         fact = shown_fact(view, resource)
+        found += check_warnings(resource, fact) + _restart_warnings(view, resource, fact, wall_s)
         if not (fact.exhausted or fact.flags.embedded):
             continue  # nothing to report; probation alone is no problem
         flags, name, detail = resource_flags(view, resource), resource.name, fact.detail or "no details"
@@ -110,3 +105,60 @@ def failure_problems(view: ClusterView) -> list[Problem]:
             detail = flags["embedded_failure"]
             found.append(warning("embedded_failure", where=where, resource=name, detail=detail))
     return found
+
+
+def _restart_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact, wall_s: float) -> list[Problem]:
+    """Return a warning if a resource looks fine, but was restarted repeatedly a short time ago."""
+    assignment, period_s = assignment_of(view, resource.group), resource.restart_period_ms / 1000
+    is_recent = not period_s or wall_s - fact.failed_at_s < period_s
+    if assignment is None or fact.state != "online" or fact.restarts_made < 2 or not is_recent:
+        return []
+    return [
+        warning(
+            "resource_restarts",
+            where=f"resource.{resource.name}",
+            resource=resource.name,
+            times=counted(fact.restarts_made, "time"),
+            node=node_name(view, assignment.owner),
+            at=utc_text(fact.failed_at_s),
+            detail=fact.last_failure or "no details",
+        )
+    ]
+
+
+def outage_problems(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
+    """Return an error if a group should be online and is not, whatever the cause."""
+    if group.desired_state != "online" or not group.resources:
+        return []
+    where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
+    if group.state != "failed" and not is_out:
+        missing = ", ".join(one.name for one in group.resources if one.state != "online")
+        partly = warning("group_partly_offline", where=where, group=group.name, resources=missing)
+        return [partly] if group.state != "online" else []
+    cause = _outage_cause(view, group.id, wall_s)
+    why = f": {cause}" if cause else ""
+    if group.state != "failed":
+        state = "still starting" if group.state == "online" else readable(group.state)
+        return [error("group_not_online", where=where, group=group.name, state=state, why=why)]
+    failed = [one for one in group.resources if one.state == "failed"]
+    if failed and all(one.restart_at for one in failed):
+        at = max(one.restart_at for one in failed)
+        return [error("group_waits_for_restart", where=where, group=group.name, at=at, why=why)]
+    retry_at = min((one.retry_at for one in failed if one.retry_at), default="")
+    retry = f". The next try is at {retry_at}" if retry_at else ""
+    return [error("group_failed", where=where, group=group.name, why=why, retry=retry)]
+
+
+def _outage_cause(view: ClusterView, group: str, wall_s: float) -> str:
+    """Return the most important reason why a group does not work, in one line; empty if only `explain` can tell."""
+    members = sorted(view.resources_of.get(group, {}).values(), key=lambda spec: (not spec.critical, spec.name))
+    facts = [(spec, shown_fact(view, spec)) for spec in members]
+    for spec, fact in facts:
+        if fact.state in FAILED_STATES and fact.detail:
+            return f"resource {spec.name}: {fact.detail}"
+        if fact.awaits_check:
+            return f"the health check of resource {spec.name} {check_words(spec, fact)}"
+    if any(fact.state != "offline" for _, fact in facts):
+        return ""
+    wait = StartOrder(view, wall_s).wait_of(view.groups[group].record)
+    return in_words(view, wait.reason) if wait is not None else ""

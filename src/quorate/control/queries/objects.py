@@ -14,14 +14,15 @@ from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.read_context import ReadContext, as_of, utc_text
 from quorate.control.queries.failures import (
-    counted_failovers,
     failure_counts,
     resource_flags,
     sum_of_failures,
 )
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.health_check import check_words
 from quorate.core.explain.replicas import describe_replicas
+from quorate.core.failover.limit import counted_failovers
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.membership.quarantine import failures_of, is_needed, quarantine
 from quorate.core.membership.versions import software_of
@@ -159,6 +160,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
         detail=fact.detail,
+        health_check=check_words(spec, fact),
         restarts=fact.restarts_made,
         failures=failure_counts(view, spec),
         changed_at=utc_text(fact.changed_at_s) if fact.changed_at_s else "",
@@ -217,7 +219,7 @@ def view_group(view: ClusterView, group: str) -> GroupView:
         preferred_owners=preferred,
         failback="immediate" if spec.auto_failback_type else "prevent",
         failures=sum_of_failures(resource.failures for resource in resources),
-        failovers=counted_failovers(view, group),
+        failovers=len(counted_failovers(view, assignment)) if assignment else 0,
         flags=tuple(dict.fromkeys(flag for resource in resources for flag in resource.flags)),
         resources=resources,
         replication=view_replicas(view, group),

@@ -14,7 +14,7 @@ from quorate.control.groups.placement_warnings import rule_warnings
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import expulsion_limit_problems, fence_problems, proof_problems, stop_problems
-from quorate.control.queries.failures import failure_problems
+from quorate.control.queries.failures import failure_problems, outage_problems
 from quorate.control.queries.heartbeats import slowest_timings, view_heartbeat_intervals
 from quorate.control.queries.local_time import decision_time_at
 from quorate.control.queries.networks import view_networks
@@ -56,7 +56,7 @@ from quorate.core.reasons import node_name
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, error, warning
-from quorate.model.shown_text import counted, readable
+from quorate.model.shown_text import counted
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
 
@@ -159,20 +159,12 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += fence_problems(view)
     found += stop_problems(view)
     found += version_problems(view)
-    found += failure_problems(view)
+    found += failure_problems(view, context.wall_time_s())
     found += maintenance_warnings(view, context.wall_time_s())
     found += rule_warnings(view)
     found += _replica_problems(view)
     for group in groups:
-        if group.desired_state == "online" and group.state != "online" and group.resources:
-            where, state = f"group.{group.name}", readable(group.state)
-            restarts = [one.restart_at for one in group.resources if one.state == "failed"]
-            if group.state == "failed" and restarts and all(restarts):
-                found.append(error("group_waits_for_restart", where=where, group=group.name, at=max(restarts)))
-            elif group.state == "failed":
-                found.append(error("group_failed", where=where, group=group.name))
-            else:
-                found.append(warning("group_not_online", where=where, group=group.name, state=state))
+        found += outage_problems(view, group, context.wall_time_s())
     return found
 
 

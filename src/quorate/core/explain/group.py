@@ -10,6 +10,7 @@ from collections.abc import Mapping
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
+from quorate.core.explain.health_check import check_words
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
     end_of_maintenance,
@@ -20,6 +21,7 @@ from quorate.core.explain.remedies import (
 from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.failback import failback_obstacles
+from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
@@ -194,6 +196,8 @@ def _obstacles(
     movable = place(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
     for resource in members.values():
         state = fact.resources.get(resource.id) if fact is not None else None
+        if state is not None and state.awaits_check:
+            sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
         sentence, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
@@ -203,8 +207,17 @@ def _obstacles(
     if sentences and view.node_intent(assignment.owner).paused:
         sentences.append(f"{with_kind(owner)} is paused, so no resource starts there")
         remedies.append(f"quorate node resume {owner}" + (f", or quorate group move {name!r}" if movable else ""))
+    remedies += _steps_for_unfit_owner(placement_state, group, assignment.owner) if sentences else []
     sentences += _explain_failover_limit(placement_state, group, assignment, fact, remedies)
     return sentences, remedies
+
+
+def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
+    """Return what would help if the owner lacks something that the group needs."""
+    why = objection(placement_state, group, owner)
+    if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner"}:
+        return []
+    return list(steps_to_accept_group(placement_state, group, [why]))
 
 
 def _explain_hold(
@@ -282,6 +295,8 @@ def _explain_resource(
         steps = (f"wait for the restart, or start resource {resource.name} now: {start}",)
     elif state.exhausted or state.state == "failed":
         steps = (f"correct the cause of the failure of resource {resource.name}, then: {start}",)
+    if state.retry_at_s:
+        sentence += f"; the next try is in {max(state.retry_at_s - wall_s, 0):.0f} s"
     if state.exhausted and not resource.critical:
         sentence += "; it is not critical, so the group runs without it"
     return sentence, steps
@@ -290,7 +305,7 @@ def _explain_resource(
 def _resource_words(view: ClusterView, name: str, resource: str, group: str, state: ResourceFact | None) -> str:
     if state is None:
         return f"the owner has not reported the state of resource {name} yet"
-    words = f"resource {name} is {state_words(state.state)}"
+    words = f"resource {name} {state_words(state.state)}"
     if state.detail:
         words += f": {state.detail}"
     if state.restarts_made:
@@ -310,18 +325,15 @@ def _explain_failover_limit(
 ) -> list[str]:
     """If the owner has given up the group, explain why the group stays on the owner all the same."""
     view = placement_state.view
-    if fact is None or fact.gives_up is None:
+    if reason_to_leave(fact, view.intent(group.id)) is None:
         return []
-    sentences = [f"the group cannot run on its owner: {in_words(view, fact.gives_up)}"]
-    limit = group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
-    still_counts = assignment.clear_failures == view.intent(group.id).clear_failures
-    if still_counts and len(assignment.failovers) >= limit:
+    sentences: list[str] = []
+    limit = failover_limit(view, group)
+    recent = recent_failovers(view, group, assignment, DecisionTime(placement_state.wall_s))
+    if len(recent) >= limit:
         sentences.append(
-            f"the group failed over {counted(len(assignment.failovers), 'time')} within {group.failover_period_h} h, "
-            f"and the limit is {limit}"
-        )
-        remedies.append(
-            f"correct the cause, then start the group and reset the count: quorate group online {group.name!r}"
+            f"the group stays on its owner: it failed over {counted(len(recent), 'time')} within "
+            f"{group.failover_period_h} h, and the limit is {limit}"
         )
         return sentences
     owner = assignment.owner

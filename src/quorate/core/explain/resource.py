@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
+from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
 from quorate.core.group_run.probation import on_probation
 from quorate.core.group_run.resource_maintenance import maintained
+from quorate.core.group_run.restart_policy import retry_pause_s
 from quorate.core.missing_types import different_versions
 from quorate.core.reasons import node_name, node_title, state_words
 from quorate.model.base import LocalValue
@@ -96,7 +98,10 @@ def _why(
         sentences.append(f"{with_kind(owner)} has not reported the state of the resource yet")
     else:
         detail = f": {state.detail}" if state.detail else ""
-        sentences.append(f"on {with_kind(owner)}, the resource is {state_words(state.state)}{detail}")
+        sentences.append(f"on {with_kind(owner)}, the resource {state_words(state.state)}{detail}")
+    if state is not None and (words := check_words(resource, state)):
+        sentences.append(f"the health check {resource.health_check} {words}")
+        remedies += [step_to_correct_check(resource)] if check_warnings(resource, state) else []
     if state is not None and state.state == "unable_to_stop":
         remedies.append(
             f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds"
@@ -161,7 +166,7 @@ def _waits(
         )
     if state is not None and state.exhausted:
         remedies.append(
-            f"correct the cause, then start it and reset its counts: quorate resource online {resource.name!r}"
+            f"correct the cause, then start it at once and reset its counts: quorate resource online {resource.name!r}"
         )
     return sentences
 
@@ -191,8 +196,9 @@ def _if_it_fails(view: ClusterView, resource: ResourceSpec, state: ResourceFact 
     elif resource.restart_action == 1:
         sentences.append("after that the resource stays failed on this node (restart_action 1)")
     if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
-        more = ", and again after each further failure" if resource.retry_repeats else ""
-        sentences.append(f"then the cluster tries again after {resource.retry_period_on_failure_ms / 1000:g} s{more}")
+        first_s, most_s = retry_pause_s(resource, 0), resource.retry_period_on_failure_ms / 1000
+        pauses = f"after {first_s:g} s, doubling to {most_s:g} s" if first_s < most_s else f"every {most_s:g} s"
+        sentences.append(f"while the resource stays failed, the cluster keeps trying: {pauses}")
     if on_probation(view, resource):
         sentences.append(
             "the resource is on probation, because it has never been online with its present configuration: "

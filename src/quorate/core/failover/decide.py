@@ -20,9 +20,16 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
+from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
 from quorate.core.failover.lost_owner import after_loss
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
-from quorate.core.failover.moves import cancel_move, decide_move, finish_successful_move, return_after_failed_move
+from quorate.core.failover.moves import (
+    cancel_move,
+    decide_move,
+    finish_successful_move,
+    leave_unfit_owner,
+    return_after_failed_move,
+)
 from quorate.core.failover.on_hold import on_hold, without_room
 from quorate.core.failover.primary import choose_before_run, choose_primary, leave_lost_data
 from quorate.core.fencing.required_proof import missing_proof
@@ -66,10 +73,11 @@ def _decide_placed_group(
         return found
     if now.phase == "hold":
         return on_hold(placement_state, group, now, fact, decision_time)
-    if (found := leave_lost_data(placement_state, group, now, decision_time)) is not None:
+    found = leave_lost_data(placement_state, group, now, decision_time)
+    if (found := found or leave_unfit_owner(placement_state, group, now, decision_time)) is not None:
         return found
-    if fact is not None and fact.gives_up is not None:
-        return _fail_over(placement_state, group, now, fact.gives_up, decision_time)
+    if (why := reason_to_leave(fact, view.intent(group.id))) is not None:
+        return _fail_over(placement_state, group, now, why, decision_time)
     if fact is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), fact):
         return NO_CHANGE
     if now.returns_to:
@@ -217,13 +225,12 @@ def _fail_over(
     back = return_after_failed_move(placement_state, group, now, why, decision_time)
     if back is not None:
         return back
-    period_s = group.failover_period_h * 3600
-    intent = view.intent(group.id)
-    spent = now.failovers if now.clear_failures == intent.clear_failures else ()
-    recent = tuple(at for at in spent if period_s == 0 or decision_time.wall_s - decision_time.as_past(at) < period_s)
-    limit = group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
+    intent, limit = view.intent(group.id), failover_limit(view, group)
+    recent = recent_failovers(view, group, now, decision_time)
     if len(recent) >= limit:
-        return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),))
+        period_s = group.failover_period_h * 3600
+        ends_s = decision_time.as_past(recent[-limit]) + period_s if limit and period_s else None
+        return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),), next_check_s=ends_s)
     # Nodes on which the group has already failed within the failover period are tried last.
     tried = frozenset(r.node for r in now.no_failback_to if r.code == "failed_there") if recent else frozenset()
     best, against = choose(placement_state, group, "failover", owner=now.owner, without=tried | {now.owner})

@@ -1,4 +1,4 @@
-"""Decide about requested moves (behaviours 03 §10), and about the return of a group after a failed move.
+"""Decide about requested moves (behaviours 03 §10), returns after failed moves, and owners that cannot run a group.
 
 A requested move is begun, refused with a reason, queued or cancelled. A move does not count for the failover limit. A
 move changes the node on which the group runs, but no setting of the group.
@@ -15,10 +15,10 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.placement.choose import choose, objection
-from quorate.core.placement.filters import BY_RULE
+from quorate.core.placement.filters import BY_RULE, demands, rule_against
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
-from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Move, Reason
+from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Move, Reason, wants_online
 
 
 def decide_move(
@@ -69,6 +69,32 @@ def _cannot_start(placement_state: PlacementState, group: GroupSpec, now: Assign
         return None
     found = objection(placement_state, group, now.owner)
     return found if found is not None and found.code in BY_RULE else None
+
+
+def leave_unfit_owner(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+) -> DecisionResult | None:
+    """Move a group of which nothing runs, if its owner lacks a unit or a type, or is not a possible owner.
+
+    A group gets its owner before it has resources, and before the nodes have reported about them. Such an owner never
+    starts the group, so no failure would move it. The move does not count as a failover.
+    """
+    view = placement_state.view
+    fact = view.fact(now)
+    if fact is None or any(one.state not in STOPPED_STATES for one in fact.resources.values()):
+        return None
+    if not wants_online(view.intent(group.id)):
+        return None
+    why = rule_against(placement_state, group, now.owner, demands(placement_state, group, runs=False, room=False))
+    if why is None:
+        return None
+    if group.locked_from_moving:
+        return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
+    best, against = choose(placement_state, group, "place")
+    if best is None:
+        return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *(one for one in against if one != why)))
+    made = stop_assignment(now, best.node, "cannot_run", (why, best.reason), decision_time)
+    return assignment_result(made, now.owner, best.node)
 
 
 def _finish_request(now: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:

@@ -13,13 +13,13 @@ from quorate.model.resources.workload import ResourceSpec
 def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     """Return the digests of the specifications with which each resource of the group has been online.
 
-    The result is collected from the reports of all nodes in all incarnations.
+    The result also has the health checks that have passed. It comes from the reports of all nodes in all incarnations.
     """
     found: dict[str, frozenset[str]] = {}
     for _, report in view.reports_about(group):
         for resource, fact in report.resources.items():
             if fact.proven_digests:
-                found[resource] = found.get(resource, frozenset()) | set(fact.proven_digests)
+                found[resource] = found.get(resource, frozenset()).union(fact.proven_digests, fact.proven_checks)
     return found
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.restart_policy import Counts
 from quorate.model.base import MutableState, field, replace
-from quorate.model.resources.probation import DIGESTS_KEPT, digest_of
+from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.probation import DIGESTS_KEPT, check_id_of, digest_of
 from quorate.model.resources.workload import (
     CHANGING_STATES,
     FAILED_STATES,
@@ -53,6 +54,10 @@ class ResourceRun(MutableState):
     """Digest of the specification with which this service process last brought the resource online."""
     proven_digests: tuple[str, ...] = ()
     digest: str = ""
+    proven_checks: tuple[str, ...] = ()
+    check_id: str = ""
+    check_counts_at: float = 0.0
+    """A failed health check has no effect before this time. Infinite while the resource is in maintenance."""
     _digest_of: ResourceSpec | None = None
     _was_online: bool = False
     """True if an older release reported the resource as online without recording digests.
@@ -101,7 +106,7 @@ class ResourceRun(MutableState):
         The resource may have been online on this node or, according to `proven_anywhere`, on another node.
         """
         if self._digest_of is not spec:
-            self._digest_of, self.digest = spec, digest_of(spec)
+            self._digest_of, self.digest, self.check_id = spec, digest_of(spec), check_id_of(spec)
         shown = (
             (self.starting_digest or self.digest) if self.state == "online" else self.digest if self._was_online else ""
         )
@@ -110,6 +115,27 @@ class ResourceRun(MutableState):
             shown = self.digest  # the present owner keeps the digest, because the node that reported it may be evicted
         if shown and shown not in self.proven_digests:
             self.proven_digests = (shown, *self.proven_digests)[:DIGESTS_KEPT]
+        if self.check_id and not self.check_is_proven:
+            passes = self.check is not None and self.check.state == "passing"
+            if passes or self._check_proof in proven_anywhere:
+                self.proven_checks = (self._check_proof, *self.proven_checks)[:DIGESTS_KEPT]
+
+    @property
+    def check(self) -> CheckResult | None:
+        """The result of the present health check; None if the host has not tried this check yet."""
+        result = self.flags.check
+        return result if result is not None and result.check_id == self.check_id else None
+
+    @property
+    def check_is_proven(self) -> bool:
+        """True if the present health check has passed once, on any node."""
+        return self._check_proof in self.proven_checks
+
+    @property
+    def _check_proof(self) -> str:
+        """Names the check together with the properties with which the resource runs, because they include its port."""
+        runs_with = self.digest if self.state in STOPPED_STATES else self.starting_digest or self.digest
+        return f"{self.check_id}-{runs_with}"
 
     @property
     def on_probation(self) -> bool:
@@ -155,12 +181,14 @@ class ResourceRun(MutableState):
             restarts=(now,) * known.restarts,
             no_restart_reason="exhausted" if known.exhausted and known.state in FAILED_STATES else "",
             retry_at=retry_at,
-            retried=known.retried,
+            retries=known.retries,
+            started_at=now,
         )
         self.retry_noted, self.retry_at_s = retry_at, known.retry_at_s
         self.failures, self.last_failure = known.failures, known.last_failure
         self.changed_at_s, self.failed_at_s = known.changed_at_s, known.failed_at_s
         self.last_fail_request, self.proven_digests = known.fail_request, known.proven_digests
+        self.proven_checks = known.proven_checks
         self._was_online = known.state == "online" and not known.proven_digests
         self.start_ms, self.stop_ms = known.start_ms, known.stop_ms
 
@@ -183,14 +211,16 @@ class ResourceRun(MutableState):
             restart_at_s=self.restart_at_s,
             failures=self.failures,
             exhausted=self.counts.no_restart_reason in {"exhausted", "cannot"},
-            retried=self.counts.retried,
+            retries=self.counts.retries,
             retry_at_s=self.retry_at_s,
             changed_at_s=self.changed_at_s,
             last_failure=self.last_failure,
             failed_at_s=self.failed_at_s,
             fail_request=self.last_fail_request,
-            flags=self.flags,
+            flags=self.flags if self.check_id else replace(self.flags, check=None),
             proven_digests=self.proven_digests,
+            proven_checks=self.proven_checks,
+            check_is_proven=self.check_is_proven,
             start_ms=self.start_ms,
             stop_ms=self.stop_ms,
         )

@@ -8,10 +8,8 @@ when to bring the resource online again. `no_restart_reason` says why no restart
 - `paused`: no resource is started on a paused node; the policy begins again when the node is resumed
 - `cannot`: the resource reported that another attempt here (127) or anywhere (126) is useless for now
 
-After `exhausted` and `cannot`, one late retry follows when RetryPeriodOnFailure is over. Only if the resource is
-configured for it (`retry_repeats`), more late retries follow: WSFC calls the late retry final (`resource-failure.md`).
-A resource that reported 127 is shown as offline, not as failed, and is retried again and again. Without these retries,
-an address would stay offline for ever after a short loss of its link.
+After `exhausted` and `cannot`, late retries follow for ever: the first after 30 s, each further one after twice the
+pause, up to `retry_period_on_failure_ms`. WSFC makes only one, after an hour (decision 0215).
 """
 
 from __future__ import annotations
@@ -30,6 +28,10 @@ SECOND_DELAY_MS: Final = 500.0
 
 A crash is often over after one restart. A database that needs time must not be given up within a second.
 """
+FIRST_RETRY_S: Final = 30.0
+"""The pause before the first late retry."""
+RECOVERED_S: Final = 600.0
+"""If a resource works for this long after a late retry, the pauses between late retries begin anew."""
 RESTARTS_KEPT: Final = 10_000
 """The largest number of restarts that are remembered. A restart threshold above this number is never reached."""
 
@@ -42,8 +44,10 @@ class Counts(LocalValue):
     restart_at: float | None = None
     no_restart_reason: NoRestartReason = ""
     retry_at: float | None = None
-    retried: bool = False
-    """True if the late retry of this failure has been made."""
+    retries: int = 0
+    """The number of late retries. A start that succeeds does not reset it, because the resource may fail again soon."""
+    started_at: float = 0.0
+    """When the owner last ordered a restart or a late retry."""
 
 
 def update_counts(counts: Counts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool) -> Counts:
@@ -51,20 +55,20 @@ def update_counts(counts: Counts, spec: ResourceSpec, failure: Failure, now: flo
     if counts.no_restart_reason == "paused" and not paused:
         counts = replace(counts, no_restart_reason="")
     if counts.no_restart_reason == "cannot" and failure == "failed":
-        counts = replace(
-            counts, no_restart_reason="", retry_at=None, retried=False
-        )  # the resource could be started after all
+        counts = replace(counts, no_restart_reason="", retry_at=None)  # the resource could be started after all
     if counts.restart_at is not None:
         if counts.no_restart_reason or not paused:
             return counts  # the restart is made now, or after the pause if it is a late retry
         # the node is paused, so this restart is not made and does not count
         counts = replace(counts, restart_at=None, restarts=counts.restarts[:-1])
+    if not counts.no_restart_reason and now - counts.started_at >= RECOVERED_S:
+        counts = replace(counts, retries=0)
     if failure != "failed" and not counts.no_restart_reason:
         counts = replace(counts, no_restart_reason="cannot")
     if counts.no_restart_reason == "paused":
         return counts
     if counts.no_restart_reason:
-        return _decide_late_retry(counts, spec, failure, now, paused=paused)
+        return _decide_late_retry(counts, spec, now, paused=paused)
     return _after_new_failure(counts, spec, now, paused=paused)
 
 
@@ -80,18 +84,22 @@ def _after_new_failure(counts: Counts, spec: ResourceSpec, now: float, *, paused
     if len(restarts) < spec.restart_threshold:
         again = now + restart_delay_s(spec, len(restarts))
         return replace(counts, restarts=(*restarts, now)[-RESTARTS_KEPT:], restart_at=again)
-    return _decide_late_retry(replace(counts, no_restart_reason="exhausted"), spec, "failed", now, paused=False)
+    return _decide_late_retry(replace(counts, no_restart_reason="exhausted"), spec, now, paused=False)
 
 
-def _decide_late_retry(counts: Counts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool) -> Counts:
+def _decide_late_retry(counts: Counts, spec: ResourceSpec, now: float, *, paused: bool) -> Counts:
     """Decide what to do without restarts: wait for the late retry, make it, or wait for an administrator."""
     if counts.retry_at is not None:
         due = now >= counts.retry_at and not paused
-        return replace(counts, retry_at=None, restart_at=now, retried=True) if due else counts
-    final = counts.retried and not spec.retry_repeats and failure != "cannot_here"
-    if final or spec.restart_action == 0 or spec.retry_period_on_failure_ms == NEVER_MS:
+        return replace(counts, retry_at=None, restart_at=now, retries=counts.retries + 1) if due else counts
+    if spec.restart_action == 0 or spec.retry_period_on_failure_ms == NEVER_MS:
         return counts
-    return replace(counts, retry_at=now + spec.retry_period_on_failure_ms / 1000)
+    return replace(counts, retry_at=now + retry_pause_s(spec, counts.retries))
+
+
+def retry_pause_s(spec: ResourceSpec, before: int) -> float:
+    """Return the pause before a late retry in seconds, after `before` late retries."""
+    return min(FIRST_RETRY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
 
 def restart_delay_s(spec: ResourceSpec, before: int) -> float:
@@ -107,14 +115,23 @@ def restart_delay_s(spec: ResourceSpec, before: int) -> float:
     return delay_ms / 1000
 
 
-def started(counts: Counts) -> Counts:
+def started(counts: Counts, now: float) -> Counts:
     """Return the counts after the owner has ordered the restart or retry that was due."""
-    return replace(counts, restart_at=None)
+    return replace(counts, restart_at=None, started_at=now)
+
+
+def without_time(counts: Counts, waited_s: float, now: float) -> Counts:
+    """Return the counts as if `waited_s` had not passed.
+
+    If the time in which a start is awaited counted, the restarts of a slow resource would leave the restart period one
+    after the other, and its group would never fail over.
+    """
+    return replace(counts, restarts=tuple(min(at + waited_s, now) for at in counts.restarts))
 
 
 def came_online(counts: Counts) -> Counts:
     """Return the counts after the resource came online. Former restarts still count within the restart period."""
-    return Counts(restarts=counts.restarts)
+    return Counts(restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at)
 
 
 def gives_up(counts: Counts, spec: ResourceSpec, failure: Failure) -> bool:

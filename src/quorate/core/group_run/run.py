@@ -6,13 +6,15 @@ resource carries out at most one command at a time. `reported` and `host_lost` r
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
-from typing import Final, assert_never
+from typing import assert_never
 
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.commands import BringOnline, Command, End, Respecify, TakeOffline
 from quorate.core.group_run.durations import Durations
+from quorate.core.group_run.failing import end_failing, gives_up
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.core.replication.replica import Promotion
@@ -25,13 +27,11 @@ from quorate.model.resources.workload import (
     Assignment,
     GroupFact,
     GroupIntent,
-    Reason,
     ResourceFlags,
     ResourceSpec,
     ResourceState,
     should_be_online,
 )
-from quorate.model.shown_text import counted
 
 
 class GroupRun:
@@ -42,6 +42,8 @@ class GroupRun:
         self.resources: dict[str, ResourceRun] = {}
         self._number = 0
         self._cleared = 0
+        self._is_first_start = False
+        """True if the group has not worked since it was created or somebody brought it online."""
 
     @property
     def begun(self) -> bool:
@@ -153,10 +155,12 @@ class GroupRun:
             self.resources[resource].take_spec(spec, proven_anywhere.get(resource, frozenset()))
         stopping = assignment.phase != "run"
         wanted = {r: not stopping and should_be_online(spec, intent) for r, spec in members.items()}
+        self._note_first_start(members, wanted)
         due = self._apply_policy(now, members, wanted, paused=paused)
         resource_order = ResourceOrder(members, self.resources, wanted, paused=paused)
         ignored_failures = frozenset(members) if in_maintenance else maintained
         commands = end_failing(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
+        due += [run.check_counts_at for run in self.resources.values() if now < run.check_counts_at < math.inf]
         for resource, spec in members.items():
             run = self.resources[resource]
             if run.known and run.state == "unable_to_stop":
@@ -169,7 +173,12 @@ class GroupRun:
                     wanted[resource] and (in_maintenance or resource_order.dependencies_are_met(spec))
                 )
                 command = self._next(
-                    spec, run, assignment, ready=ready, must_stop=not may_stay and resource_order.may_stop(resource)
+                    spec,
+                    run,
+                    assignment,
+                    now,
+                    ready=ready,
+                    must_stop=not may_stay and resource_order.may_stop(resource),
                 )
                 host_is_informed = run.state != "online" or run.flags.maintained == (resource in maintained)
                 if command is None and wanted[resource] and not host_is_informed:
@@ -181,13 +190,14 @@ class GroupRun:
                 commands.append(End(resource, assignment.number))
         commands = [_with_promotion(command, promotions) for command in commands]
         self._note_times(commands, now)
+        why_leave = gives_up(members, self.resources, wanted, resource_order, is_first_start=self._is_first_start)
         fact = GroupFact(
             group=self.group,
             incarnation=assignment.incarnation,
             number=assignment.number,
             resources={r: run.fact(now, wall_s) for r, run in sorted(self.resources.items())},
             stopped=stopping and self.is_stopped(),
-            gives_up=None if stopping or in_maintenance else gives_up(members, self.resources, wanted, resource_order),
+            gives_up=None if stopping or in_maintenance else why_leave,
             clear_failures=intent.clear_failures,
         )
         return tuple(commands), fact, min(due, default=None)
@@ -225,6 +235,8 @@ class GroupRun:
         """Take over a new assignment, requests to clear the counts, and new or deleted resources."""
         must_clear_counts = intent.clear_failures != self._cleared
         if assignment.number != self._number:
+            searches = any(reason.code == "cannot_come_online_here" for reason in assignment.reasons)
+            self._is_first_start = searches or assignment.cause in {"created", "cannot_run"}
             must_clear_counts = must_clear_counts or (
                 assignment.phase == "run" and assignment.cause not in {"", "created"}
             )
@@ -238,6 +250,13 @@ class GroupRun:
                 run.known = False
         for resource in [r for r, run in self.resources.items() if r not in members and run.state in STOPPED_STATES]:
             del self.resources[resource]
+
+    def _note_first_start(self, members: Mapping[str, ResourceSpec], wanted: Mapping[str, bool]) -> None:
+        needed = [self.resources[r].state for r, spec in members.items() if wanted[r] and spec.critical]
+        if not any(wanted.values()):
+            self._is_first_start = True
+        elif all(state == "online" for state in needed):
+            self._is_first_start = False
 
     def _apply_policy(
         self, now: float, members: Mapping[str, ResourceSpec], wanted: Mapping[str, bool], *, paused: bool
@@ -257,7 +276,7 @@ class GroupRun:
         return due
 
     def _next(
-        self, spec: ResourceSpec, run: ResourceRun, assignment: Assignment, *, ready: bool, must_stop: bool
+        self, spec: ResourceSpec, run: ResourceRun, assignment: Assignment, now: float, *, ready: bool, must_stop: bool
     ) -> Command | None:
         """Return the next command for one resource; None if there is nothing to do.
 
@@ -272,7 +291,7 @@ class GroupRun:
             case "failed" | "cannot_here" | "cannot_anywhere" if ready:
                 run.requested_state, run.counts, run.starting_digest = (
                     "online",
-                    restart_policy.started(run.counts),
+                    restart_policy.started(run.counts, now),
                     run.digest,
                 )
                 return BringOnline(self.spec_for_host(spec), assignment.number, is_restart=True)
@@ -297,71 +316,3 @@ def _with_promotion(command: Command, promotions: Mapping[str, Promotion | None]
 
 def _due(run: ResourceRun, now: float) -> bool:
     return run.counts.restart_at is not None and now >= run.counts.restart_at
-
-
-EMBEDDED_AGAIN_S: Final = 3600.0
-"""If something inside a resource fails twice within this time (seconds), the resource has failed for good (behaviours
-03 §14.3)."""
-
-
-def end_failing(
-    now: float,
-    number: int,
-    members: Mapping[str, ResourceSpec],
-    runs: Mapping[str, ResourceRun],
-    wanted: Mapping[str, bool],
-    intent: GroupIntent,
-    ignored_failures: frozenset[str],
-) -> list[Command]:
-    """End the resources that somebody asked to fail, and the resources in which something failed.
-
-    The ended resources count as failed. `ignored_failures` are the resources in maintenance, which are not ended
-    because of a failure inside them.
-    """
-    found: list[Command] = []
-    for resource, spec in members.items():
-        run = runs[resource]
-        if not wanted[resource] or not run.known or run.requested_state or run.state not in {"online", "starting"}:
-            continue  # a resource that should go offline is stopped gracefully instead
-        request = intent.fail.get(resource)
-        if request is not None and request.number == number and request.id != run.last_fail_request:
-            run.last_fail_request = request.id
-            run.fail(f"{request.author or 'somebody'} requested this failure")
-        elif not run.failing and run.flags.embedded and _recovers(spec) and resource not in ignored_failures:
-            again = run.embedded_at is not None and now - run.embedded_at < EMBEDDED_AGAIN_S
-            run.embedded_at = now
-            run.fail(f"something inside the resource failed: {run.flags.embedded}", for_good=again)
-        if run.failing:  # `failing` is still set if the command was lost with the connection to the host
-            run.requested_state = "offline"
-            found.append(End(resource, number))
-    return found
-
-
-def _recovers(spec: ResourceSpec) -> bool:
-    return spec.embedded_failure_action == "recover" and spec.restart_action != 0
-
-
-def gives_up(
-    members: Mapping[str, ResourceSpec],
-    runs: Mapping[str, ResourceRun],
-    wanted: Mapping[str, bool],
-    resource_order: ResourceOrder,
-) -> Reason | None:
-    """Return why the group should leave the node, if a resource that matters has failed for good; otherwise None.
-
-    A resource on probation may never have worked anywhere, so the group does not leave because of it.
-    """
-    for resource, spec in members.items():
-        run = runs[resource]
-        if not run.known or run.requested_state or not wanted[resource] or run.on_probation:
-            continue
-        # the states are written in full, so that the type checker narrows the type
-        if run.state not in ("failed", "cannot_here", "cannot_anywhere"):
-            continue
-        if not restart_policy.gives_up(run.counts, spec, run.state) or not resource_order.affects_group(resource):
-            continue
-        if run.state == "cannot_here":
-            return Reason(code="cannot_come_online_here", subject=spec.name, detail=run.detail)
-        detail = f"{run.detail} ({counted(len(run.counts.restarts), 'restart')})"
-        return Reason(code="resource_failed_for_good", subject=spec.name, detail=detail)
-    return None

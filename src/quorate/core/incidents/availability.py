@@ -44,7 +44,10 @@ def with_interruption(
     """
     if record.open is not None and record.open.since_s <= one.since_s:
         one = record.open
-    since_s, number = max(one.since_s, record.until_s, record.first_s), 1
+    since_s = max(one.since_s, record.until_s, record.first_s)
+    # A start on request belongs to the time offline before it.
+    goes_on = one.cause == "on_request" and one.since_s == record.until_s and _has_total(record, one, month_of)
+    number = 0 if goes_on else 1
     months = dict(record.months)
     while since_s < until_s:
         name, end_s = month_of(since_s)
@@ -62,6 +65,10 @@ def with_interruption(
     return GroupAvailability(
         first_s=record.first_s, until_s=max(until_s, record.until_s), months={name: months[name] for name in kept}
     )
+
+
+def _has_total(record: GroupAvailability, one: Interruption, month_of: MonthOf) -> bool:
+    return one.cause in record.months.get(month_of(one.since_s)[0], {})
 
 
 def changed_records(

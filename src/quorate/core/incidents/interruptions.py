@@ -18,6 +18,8 @@ from quorate.model.resources.workload import FAILED_STATES, GroupFact, ResourceS
 
 MOVES: Final = frozenset({"moved", "drained", "failback"})
 """Causes of assignments with which the cluster moves a group that works."""
+START_S: Final = 60.0
+"""A group that people bring online is not interrupted while it starts, if it works within so many seconds."""
 ENDED_KEPT_S: Final = 300.0
 """How long an ended interruption is remembered, in seconds, in case this node becomes the coordinator."""
 
@@ -37,6 +39,8 @@ class InterruptionRecorder:
         self.open: dict[str, Interruption] = {}
         """The present interruptions, by the id of the group."""
         self.ended: list[EndedInterruption] = []
+        self._requested: set[str] = set()
+        """The groups whose present interruption began when people brought them online."""
         self._silent_since_s: dict[int, float] = {}
         """Since when each suspected node is silent. Its groups may have stopped at that time."""
 
@@ -75,6 +79,7 @@ class InterruptionRecorder:
         if group not in view.groups:
             self.open.pop(group, None)
             self._last_failure_s.pop(group, None)
+            self._requested.discard(group)
             return
         cause = interruption_cause(view, group, wall_s)
         failure_s, online_s = last_failure_s(view, group)
@@ -83,8 +88,13 @@ class InterruptionRecorder:
         if cause is None and known is None and seen_s < failure_s < online_s:
             short = Interruption(since_s=failure_s, cause="resource_failure")
             self.ended.append(EndedInterruption(group, short, online_s))
-        if known is not None and cause is not None and not _begins_anew(known.cause, cause):
-            return
+        if known is not None and group in self._requested:
+            known = self.open[group] = self._after_request(group, known, cause, wall_s)
+        if known is not None and cause is not None and (known.cause in NOT_COUNTED) == (cause in NOT_COUNTED):
+            return  # the first cause stays, unless only one of the two counts
+        if known is not None and known.cause == "on_request" and cause in {"other", "planned_move"}:
+            self._requested.add(group)
+            cause = "other"
         since_s = wall_s
         if cause == "node_failure" and (assigned := view.assignments.get(group)) is not None:
             since_s = self._failure_time(view, assigned.record.owner, wall_s)
@@ -96,6 +106,17 @@ class InterruptionRecorder:
             is_from_before = cause == "node_failure" and self.gap is not None and wall_s < self.gap_counts_until_s
             self.open[group] = self.gap if self.gap is not None and is_from_before else one
 
+    def _after_request(
+        self, group: str, known: Interruption, cause: InterruptionCause | None, wall_s: float
+    ) -> Interruption:
+        """Return the interruption of a group that people brought online, with its cause as far as that is known now."""
+        if cause in {"other", "planned_move"}:
+            return known
+        self._requested.remove(group)
+        if cause is not None and cause not in NOT_COUNTED:
+            return Interruption(since_s=known.since_s, cause=cause)
+        return Interruption(since_s=known.since_s, cause="on_request") if wall_s - known.since_s < START_S else known
+
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
         """Return the last sign of life of a lost node, or the end of its lease if that was earlier."""
         member = view.authority.members.get(node)
@@ -103,29 +124,20 @@ class InterruptionRecorder:
         return min(self._silent_since_s.get(node, wall_s), stopped_at_s or wall_s)
 
 
-def _begins_anew(former: InterruptionCause, now: InterruptionCause) -> bool:
-    """Return True if another interruption begins, although the group has not worked in between.
-
-    The first cause stays, unless one of them does not count. A group that people bring online is not interrupted while
-    it starts for the first time.
-    """
-    if former == "on_request" and now in {"other", "planned_move"}:
-        return False
-    return (former in NOT_COUNTED) != (now in NOT_COUNTED)
-
-
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
-    """Return why a group does not work now; None if all its critical resources are online."""
+    """Return why a group does not work now; None if all its critical resources are online and have started."""
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
-    if not wanted or known is None:
+    if not wanted:
         return "on_request"
+    if known is None:
+        return "other"
     now = known.record
     is_up = view.owner_is_up(now)
     report = view.facts.get((now.owner, group))
     fact = report.record if report is not None and is_up and report.record.incarnation == now.incarnation else None
     counting = [spec for spec in wanted if spec.critical] or wanted
-    if fact is not None and all(_state(fact, spec) == "online" for spec in counting):
+    if fact is not None and all(_works(fact, spec) for spec in counting):
         return None
     if find_maintenance(view, group, now.owner, wall_s) is not None:
         return "maintenance"
@@ -134,6 +146,11 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
     if fact is not None and any(_has_failed(fact, spec) for spec in counting):
         return "resource_failure"
     return "planned_move" if now.cause in MOVES else "other"
+
+
+def is_out_of_service(view: ClusterView, group: str) -> bool:
+    """Return True if a group does not work although it should, also during a maintenance."""
+    return interruption_cause(view, group, 0.0) not in {None, "on_request"}
 
 
 def online_since_s(view: ClusterView, group: str) -> float:
@@ -155,9 +172,9 @@ def last_failure_s(view: ClusterView, group: str) -> tuple[float, float]:
     return max(times, default=(0.0, 0.0))
 
 
-def _state(fact: GroupFact, spec: ResourceSpec) -> str:
+def _works(fact: GroupFact, spec: ResourceSpec) -> bool:
     known = fact.resources.get(spec.id)
-    return known.state if known is not None else "offline"
+    return known is not None and known.state == "online" and not known.awaits_check
 
 
 def _has_failed(fact: GroupFact, spec: ResourceSpec) -> bool:
@@ -165,7 +182,7 @@ def _has_failed(fact: GroupFact, spec: ResourceSpec) -> bool:
     return known is not None and (
         known.state in FAILED_STATES
         or known.state == "unable_to_stop"
-        or (known.state != "online" and known.restarts > 0)
+        or (not _works(fact, spec) and known.restarts > 0)
     )
 
 

@@ -21,7 +21,7 @@ from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.incident import Incident
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupFact, wants_online
+from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupFact, ResourceFact, wants_online
 
 MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""
@@ -206,6 +206,9 @@ class IncidentRecorder:
         began_s, _, _ = self._failing.setdefault(group, (now_s, *failing))
         if fact.gives_up is None or not wants_online(view.intent(group)):
             return
+        if any(one.retries and one.state in FAILED_STATES for one in _critical_facts(view, group, fact)):
+            del self._failing[group]
+            return  # a late retry has failed, which belongs to an earlier incident
         owner = assigned.record.owner
         subject, detail = failing
         spec = view.groups[group].record
@@ -289,6 +292,11 @@ def _failing(view: ClusterView, group: str, fact: GroupFact) -> tuple[str, str] 
         if one is not None and one.restarts and one.state == "starting":
             return resource.name, one.last_failure
     return None
+
+
+def _critical_facts(view: ClusterView, group: str, fact: GroupFact) -> list[ResourceFact]:
+    members = view.resources_of.get(group, {})
+    return [one for resource, one in fact.resources.items() if resource in members and members[resource].critical]
 
 
 def _nodes(changed: list[str]) -> set[int]:

@@ -83,6 +83,8 @@ class AffectedGroup(MutableState):
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
             if now_s >= self.gave_up_s + STAYS_S:
                 self.end("failed", self.gave_up_s, in_words(view, fact.gives_up))
+        elif any(one.awaits_check for one in fact.resources.values()):
+            pass  # the group has started, but does not answer yet
         elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), fact):
             self.end("online", now_s)
             event_codes.append("online")

@@ -93,7 +93,7 @@ REASONS: Final[Messages] = {
     "failover_limit": Message(
         "the group has reached its limit of failovers within the period: {detail:NUMBER}",
         cause="The group moved too often because of failures (`failover_threshold`, `failover_period_h`). The "
-        "group stays where it is until the period is over or somebody brings it online.",
+        "group stays on its owner, which tries again and again, until the period is over or somebody brings it online.",
     ),
     "failure_not_counted": Message(
         "the cluster is still recording the last failure of {node!n}",
@@ -317,7 +317,7 @@ REASONS: Final[Messages] = {
         cause="The former owner failed or was stopped. The group is on hold until somebody brings it online.",
     ),
     "resource_failed_for_good": Message(
-        "resource {subject:RESOURCE} failed, and restarts on this node did not help: {detail}",
+        "resource {subject:RESOURCE} failed, and has no restarts left: {detail}",
         cause="The resource has reached its `restart_threshold`, and it is critical for the group.",
     ),
     "resource_locked": Message(
@@ -400,6 +400,10 @@ CAUSES: Final[Messages] = {
         "the move was cancelled",
         cause="The group was already stopping for the move, and starts on the same node again.",
     ),
+    "cannot_run": Message(
+        "its previous owner could not run it",
+        cause="That node lacked a systemd unit or a resource type of the group, or was not a possible owner.",
+    ),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "drained": Message(
         "the node that ran the group was drained, stopped or evicted",
@@ -428,7 +432,7 @@ CAUSES: Final[Messages] = {
     ),
     "resource_failed": Message(
         "a resource failed",
-        cause="Restarts of the resource on the former owner did not help.",
+        cause="The resource had no restarts left on the previous owner.",
     ),
     "returned": Message(
         "the group did not come online after its move",

@@ -196,11 +196,6 @@ PROBLEMS: Final[Messages] = {
         cause="Only resources of the type Scheduled Job run at certain times.",
         remedy="give the name of a Scheduled Job; `quorate resource list` shows the type of each resource",
     ),
-    "retry_period_short": Message(
-        "retry_period_on_failure_ms ({retry_ms} ms) is shorter than restart_period_ms ({period_ms} ms)",
-        cause="The late retry of a failed resource must come after the period in which its restarts are counted.",
-        remedy="set retry_period_on_failure_ms to at least {period_ms}, or set a shorter restart_period_ms, too",
-    ),
     "secret_in_clear": Message(
         "{property} of resource {resource} is not encrypted, because it was set before its type made it secret",
         cause="Everybody who can read the cluster database can read the value.",

@@ -84,14 +84,30 @@ PROBLEMS: Final[Messages] = {
         remedy="check all groups: quorate forecast",
     ),
     "group_failed": Message(
-        "group {group} should be online, but has failed",
+        "group {group} should be online, but has failed{why:[: REASON]}{retry:[. The next try is at TIME]}",
         cause="A resource of the group has failed and has no restarts left, or the owner of the group was lost.",
         remedy="see why the group failed: quorate explain group {group!q}",
     ),
     "group_not_online": Message(
-        "group {group} should be online, but is {state}",
-        cause="The group is just starting or moving, or something prevents its start.",
+        "group {group} should be online, but is {state}{why:[: REASON]}",
+        cause="The group is just starting or moving, or something prevents its start. Its clients get no service.",
         remedy="see why the group is not online: quorate explain group {group!q}",
+    ),
+    "group_partly_offline": Message(
+        "group {group} should be online, but these resources are not: {resources}",
+        cause="Somebody took these resources offline, or they are not critical.",
+        remedy="see why: quorate explain group {group!q}",
+    ),
+    "health_check_never_passed": Message(
+        "the health check {check} of resource {resource} has never passed: {problem}. Until it passes, it only warns",
+        cause="A new or changed check may be wrong itself, so it restarts and moves nothing before it has passed once. "
+        "The resource may also be still starting.",
+        remedy="{steps:if the resource works, correct the check: quorate resource set RESOURCE --health-check CHECK}",
+    ),
+    "resource_restarts": Message(
+        "resource {resource} was restarted {times} on {node!n}. It last failed at {at}: {detail}",
+        cause="The resource works at present, but has failed repeatedly within `restart_period_ms`.",
+        remedy="see what happens if it fails again: quorate explain resource {resource!q}",
     ),
     "replica_fails": Message(
         "the replica of resource {resource} on {node!n} fails: {why}",
@@ -99,7 +115,7 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the cause on {node!n}; the node tries again every second",
     ),
     "group_waits_for_restart": Message(
-        "group {group} has failed, and is restarted at {at}",
+        "group {group} has failed{why:[: REASON]}. It is restarted at {at}",
         cause="A resource of the group has failed. The delay before a restart grows if the resource fails again.",
         remedy="see why the group failed: quorate explain group {group!q}",
     ),
@@ -254,10 +270,10 @@ PROBLEMS: Final[Messages] = {
         "quorate resource online {resource!q}",
     ),
     "resource_on_probation": Message(
-        "resource {resource} failed and has no restarts left. It is on probation, so its group stays on its node: "
+        "resource {resource} failed and has no restarts left. It is on probation, so its configuration may be wrong: "
         "{detail}",
         cause="The resource has never been online with its present configuration. So the configuration is probably "
-        "wrong, and another node would not help.",
+        "wrong, and its failure moves no resource that works.",
         remedy="see why the resource failed: quorate resource show {resource!q}. Correct its configuration, then start "
         "the resource again: quorate resource online {resource!q}. Or move the group to another node",
     ),

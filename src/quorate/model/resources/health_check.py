@@ -1,22 +1,24 @@
 """Defines the additional health check of a resource: an HTTP request, a TCP connection or a command.
 
 An administrator can give any resource such a check, whatever its type is. The resource must also pass the health checks
-of its own type.
+of its own type. The resource host runs the check, and the owner decides what a failure means (decision 0214).
 """
 
 from __future__ import annotations
 
+import ipaddress
 import re
 import shlex
-from typing import Final
+from typing import Final, Literal
 
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, Value
 
 COMMAND_PREFIX: Final = "command:"
 
 _ADDRESS: Final = re.compile(
     r"(?P<scheme>https?|tcp)://(?P<host>\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9.-]{1,253})(?::(?P<port>[0-9]{1,5}))?(?P<path>/[!-~]*)?"
 )
+_LABEL: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 
 
 class HttpCheck(LocalValue):
@@ -41,6 +43,19 @@ class CommandCheck(LocalValue):
 HealthCheck = HttpCheck | TcpCheck | CommandCheck
 
 
+class CheckResult(Value, frozen=True, kw_only=True):
+    """What a resource host reports about the health check of a resource that is online."""
+
+    check_id: str
+    """Identifies the settings of the check to which this result belongs (`probation.check_id_of`)."""
+    state: Literal["passing", "failing", "failed"]
+    """*failing*: the check has not passed yet, but time or tries are left. *failed*: none are left."""
+    problem: str = ""
+    """Why the last try has failed. Empty if the check is passing."""
+    has_passed: bool = False
+    """True if a check has passed since the resource came online, so that its start is over."""
+
+
 def read_health_check(text: str) -> HealthCheck | None:
     """Return the health check that a text describes. Return None if the text has a wrong form.
 
@@ -53,8 +68,19 @@ def read_health_check(text: str) -> HealthCheck | None:
             return None
         return CommandCheck(tuple(arguments)) if arguments and arguments[0].startswith("/") else None
     found = _ADDRESS.fullmatch(text)
-    if found is None or not 0 < int(found["port"] or 80) < 65536:
+    if found is None or not 0 < int(found["port"] or 80) < 65536 or not _is_host(found["host"]):
         return None
     if found["scheme"] != "tcp":
         return HttpCheck(text)
     return TcpCheck(found["host"].strip("[]"), int(found["port"])) if found["port"] and not found["path"] else None
+
+
+def _is_host(host: str) -> bool:
+    """Return True for an IP address or a DNS name. A name that ends with a number is a mistyped address."""
+    labels = host.removesuffix(".").split(".")
+    if not host.startswith("[") and not labels[-1].isdigit():
+        return all(_LABEL.fullmatch(label) for label in labels)
+    try:
+        return ipaddress.ip_address(host.strip("[]")).version == (6 if host.startswith("[") else 4)
+    except ValueError:
+        return False

@@ -2,7 +2,7 @@
 
 A resource must have been online with its present configuration before its failure may move other resources. This module
 calculates the digest of these settings. The facts in `model.resources.workload` contain the digests with which a
-resource was online.
+resource was online. A health check has a probation of its own (decision 0214).
 """
 
 from __future__ import annotations
@@ -33,4 +33,14 @@ def digest_of(spec: ResourceSpec) -> str:
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
     digest_input = _DigestInput(type=spec.type, properties=tuple(sorted(spec.properties.items())), secrets=secrets)
-    return hashlib.blake2s(encode(digest_input), digest_size=8).hexdigest()
+    return _digest(encode(digest_input))
+
+
+def check_id_of(spec: ResourceSpec) -> str:
+    """Return the digest of the settings that decide if the resource's health check can pass; empty without a check."""
+    settings = (spec.health_check, spec.health_check_user, str(spec.health_check_timeout_ms))
+    return _digest("\0".join(settings).encode()) if spec.health_check else ""
+
+
+def _digest(content: bytes) -> str:
+    return hashlib.blake2s(content, digest_size=8).hexdigest()

@@ -12,6 +12,7 @@ from typing import Final, Literal
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value
 from quorate.model.maintenance import Maintenance, ResourceMaintenance
+from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.replication import AcceptableLoss, AcceptedLoss
 from quorate.model.secret import Secret
@@ -65,8 +66,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     restart_delay_ms: int = 0
     restart_backoff_factor: float = 2.0
     restart_delay_limit_ms: int = 30_000
-    retry_period_on_failure_ms: int = 3_600_000
-    retry_repeats: bool = False
+    retry_period_on_failure_ms: int = 600_000
     embedded_failure_action: EmbeddedFailureAction = "recover"
     already_running_action: AlreadyRunningAction = "restart"
     critical: bool = True
@@ -83,6 +83,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     health_check_interval_ms: int = 10_000
     health_check_timeout_ms: int = 5_000
     health_check_failures: int = 3
+    health_check_start_ms: int = 120_000
     separate_monitor: bool = False
     stop_failure_action: StopFailureAction = "end"
     checkpoints: tuple[Checkpoint, ...] = ()
@@ -290,6 +291,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     them."""
     maintained: bool = False
     """True if the resource is in maintenance, so that its failed health checks are ignored."""
+    check: CheckResult | None = None
+    """The result of the additional health check; None without a check, and before its first try has ended."""
 
 
 NO_FLAGS: Final = ResourceFlags()
@@ -308,8 +311,8 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     """The number of failures on this node since the counts were last cleared."""
     exhausted: bool = False
     """True if the resource failed and is not restarted on this node any more."""
-    retried: bool = False
-    """True if the late retry after the last failure has been made."""
+    retries: int = 0
+    """The number of late retries since the resource last worked for a while."""
     retry_at_s: float = 0.0
     """The wall time of the planned late retry, never used for authority. 0.0 means that no retry is planned."""
     changed_at_s: float = 0.0
@@ -322,6 +325,10 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     proven_digests: tuple[str, ...] = ()
     """Digests of the type and private properties with which the resource was online on any node, the newest first
     (`model.resources.probation`)."""
+    proven_checks: tuple[str, ...] = ()
+    """The health checks that have passed on any node, each with the digest of the resource, the newest first."""
+    check_is_proven: bool = False
+    """True if the present health check is among `proven_checks`, so that its failure is a failure of the resource."""
     start_ms: int = 0
     """How long the last start of the resource took, on any node. 0: not known."""
     stop_ms: int = 0
@@ -331,6 +338,12 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     def restarts_made(self) -> int:
         """The number of restarts on this node within the period, without one that waits for its delay."""
         return self.restarts - bool(self.restart_at_s)
+
+    @property
+    def awaits_check(self) -> bool:
+        """True if the resource has started, but does not work yet: its proven health check has not passed since."""
+        check = self.flags.check
+        return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
 
 
 class GroupFact(Value, frozen=True, kw_only=True):

@@ -10,6 +10,7 @@ from typing import Final
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue
+from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.wire import host_channel as channel
 
@@ -257,6 +258,7 @@ def flags_of(state: channel.State) -> ResourceFlags:
         network_failure=network,
         found=state.found,
         maintained=state.maintained,
+        check=state.check,
     )
 
 
@@ -284,6 +286,8 @@ def open_message(
         health_check_interval_ms=spec.health_check_interval_ms,
         health_check_timeout_ms=spec.health_check_timeout_ms,
         health_check_failures=spec.health_check_failures,
+        health_check_start_ms=spec.health_check_start_ms,
+        health_check_id=check_id_of(spec),
         maintained=maintained,
         group_id=spec.group,
         group=related_names.group,

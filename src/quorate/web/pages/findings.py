@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import capitalized
+from quorate.model.shown_text import capitalized, listed
 from quorate.schema.can_run import CanRunAnswer, CheckView
 
 
@@ -37,6 +37,13 @@ class Findings(LocalValue):
     def wrong(self) -> tuple[Finding, ...]:
         """Return everything that is wrong."""
         return tuple(_finding(check) for check in self.checks if not check.passed)
+
+    def still_open(self, nodes: Collection[str]) -> str:
+        """Return what is wrong or unknown on the nodes that may run the service, as sentences; empty if nothing is."""
+        wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
+        if silent := [node for node in self.silent if node in nodes]:
+            wrong.append(f"it is not known if the service can run on {listed(silent)}")
+        return " ".join(f"{capitalized(what)}." for what in wrong)
 
 
 def findings_of(answers: Iterable[CanRunAnswer]) -> Findings:

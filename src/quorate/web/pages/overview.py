@@ -33,7 +33,8 @@ MOST_GROUPS: Final = 200
 """A larger cluster has a map that names only the groups that are not as they should be."""
 
 SHOWN_ELSEWHERE: Final = frozenset((
-    "group_failed", "group_not_online", "no_failover_target", "store_no_further_loss", "node_not_up",
+    "group_failed", "group_not_online", "group_partly_offline",
+    "no_failover_target", "store_no_further_loss", "node_not_up",
     "node_quarantined",
 ))  # fmt: skip
 """Problems of the status that the three answers and the map show."""

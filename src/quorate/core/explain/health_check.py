@@ -1,0 +1,53 @@
+"""Say what the health check of a resource has found, and what follows from that (decision 0214)."""
+
+from __future__ import annotations
+
+import shlex
+
+from quorate.model.problems import Problem, warning
+from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.workload import ResourceFact, ResourceSpec
+
+
+def check_result(spec: ResourceSpec, fact: ResourceFact) -> CheckResult | None:
+    """Return the result of the resource's present health check; None if the owner has not reported one."""
+    result = fact.flags.check
+    return result if result is not None and result.check_id == check_id_of(spec) else None
+
+
+def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
+    """Return the state of the health check as words that can follow its name; empty if the resource has no check."""
+    result = check_result(spec, fact)
+    if not spec.health_check:
+        return ""
+    if result is None:
+        return "has not been tried since the start" if fact.state == "online" else ""
+    if result.state == "passing":
+        return "passes"
+    if not fact.check_is_proven:
+        return f"has never passed, so it only warns: {result.problem}"
+    return f"fails: {result.problem}" if result.has_passed else f"has not passed since the start: {result.problem}"
+
+
+def step_to_correct_check(spec: ResourceSpec) -> str:
+    """Return what to do about a health check that has never passed."""
+    command = f"quorate resource set {shlex.quote(spec.name)} --health-check CHECK"
+    return f"if the resource works, correct the check: {command}"
+
+
+def check_warnings(spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
+    """Return a warning if the health check of an online resource has never passed, and its last try has failed."""
+    result = check_result(spec, fact)
+    if result is None or result.state == "passing" or fact.check_is_proven:
+        return []
+    return [
+        warning(
+            "health_check_never_passed",
+            where=f"resource.{spec.name}",
+            resource=spec.name,
+            check=spec.health_check,
+            problem=result.problem,
+            steps=step_to_correct_check(spec),
+        )
+    ]

@@ -1,0 +1,33 @@
+"""Find out which failures of a group still count, and how many failovers are left (behaviours 03 §8.4).
+
+If somebody brings a group online, all its earlier failures and failovers stop counting. The coordinator, explanations
+and waiting commands all ask this module, so that none of them acts on a failure that was cleared.
+"""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.decision_time import DecisionTime
+from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, Reason, wants_online
+
+
+def reason_to_leave(fact: GroupFact | None, intent: GroupIntent) -> Reason | None:
+    """Return why the owner has given up the group; None if it has not, or if a newer request makes that obsolete."""
+    is_valid = fact is not None and fact.clear_failures == intent.clear_failures and wants_online(intent)
+    return fact.gives_up if fact is not None and is_valid else None
+
+
+def failover_limit(view: ClusterView, group: GroupSpec) -> int:
+    """Return how many failovers the group may have within its failover period."""
+    return group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
+
+
+def counted_failovers(view: ClusterView, now: Assignment) -> tuple[float, ...]:
+    """Return the wall times of the failovers that were not cleared. Some can be older than the failover period."""
+    return now.failovers if now.clear_failures == view.intent(now.group).clear_failures else ()
+
+
+def recent_failovers(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> tuple[float, ...]:
+    """Return the wall times of the failovers that count against the limit."""
+    period_s = group.failover_period_h * 3600
+    return tuple(at for at in counted_failovers(view, now) if not period_s or time.wall_s - time.as_past(at) < period_s)

@@ -1,0 +1,131 @@
+"""Decide when a running resource counts as failed, and when its group should leave the node (behaviours 03 §7)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.core.group_run import restart_policy
+from quorate.core.group_run.commands import Command, End
+from quorate.core.group_run.order import ResourceOrder
+from quorate.core.group_run.resource_run import ResourceRun
+from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
+from quorate.model.shown_text import counted
+
+EMBEDDED_AGAIN_S: Final = 3600.0
+"""If something inside a resource fails twice within this time (seconds), the resource has failed for good (behaviours
+03 §14.3)."""
+
+
+def end_failing(
+    now: float,
+    number: int,
+    members: Mapping[str, ResourceSpec],
+    runs: Mapping[str, ResourceRun],
+    wanted: Mapping[str, bool],
+    intent: GroupIntent,
+    ignored_failures: frozenset[str],
+) -> list[Command]:
+    """End the resources that somebody asked to fail, in which something failed, or whose health check failed.
+
+    The ended resources count as failed. `ignored_failures` are the resources in maintenance, which are not ended
+    because of a failure inside them or a failed health check.
+    """
+    found: list[Command] = []
+    for resource, spec in members.items():
+        run = runs[resource]
+        _note_maintenance(spec, run, now, on=resource in ignored_failures)
+        if not wanted[resource] or not run.known or run.requested_state or run.state not in {"online", "starting"}:
+            continue  # a resource that should go offline is stopped gracefully instead
+        request = intent.fail.get(resource)
+        if request is not None and request.number == number and request.id != run.last_fail_request:
+            run.last_fail_request = request.id
+            run.fail(f"{request.author or 'somebody'} requested this failure")
+        elif not run.failing and run.flags.embedded and _recovers(spec) and resource not in ignored_failures:
+            again = run.embedded_at is not None and now - run.embedded_at < EMBEDDED_AGAIN_S
+            run.embedded_at = now
+            run.fail(f"something inside the resource failed: {run.flags.embedded}", for_good=again)
+        elif not run.failing:
+            _fail_by_check(spec, run, now)
+        if run.failing:  # `failing` is still set if the command was lost with the connection to the host
+            run.requested_state = "offline"
+            found.append(End(resource, number))
+    return found
+
+
+def _note_maintenance(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool) -> None:
+    """Let the health check count only after a try that began after the maintenance. The last result may be older."""
+    if on and spec.health_check:
+        run.check_counts_at = math.inf
+    elif run.check_counts_at == math.inf:
+        run.check_counts_at = now + (spec.health_check_interval_ms + 2 * spec.health_check_timeout_ms) / 1000
+
+
+def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
+    """Let a resource fail if its health check has failed. A check that has never passed is probably wrong itself."""
+    check = run.check
+    if check is None or check.state != "failed" or not run.check_is_proven or now < run.check_counts_at:
+        return
+    if check.has_passed or not spec.health_check_start_ms:
+        times = f" {spec.health_check_failures} times in a row" if spec.health_check_failures > 1 else ""
+        run.fail(f"the health check {spec.health_check} failed{times}: {check.problem}")
+        return
+    allowed_s = spec.health_check_start_ms / 1000
+    run.counts = restart_policy.without_time(run.counts, allowed_s, now)
+    run.fail(
+        f"the health check {spec.health_check} did not pass within {allowed_s:g} s after the start "
+        f"(health_check_start_ms): {check.problem}"
+    )
+
+
+def _recovers(spec: ResourceSpec) -> bool:
+    return spec.embedded_failure_action == "recover" and spec.restart_action != 0
+
+
+def gives_up(
+    members: Mapping[str, ResourceSpec],
+    runs: Mapping[str, ResourceRun],
+    wanted: Mapping[str, bool],
+    resource_order: ResourceOrder,
+    *,
+    is_first_start: bool,
+) -> Reason | None:
+    """Return why the group should leave the node, if a resource that matters has failed for good; otherwise None.
+
+    A resource on probation may never have worked anywhere, so the group does not leave because of it. Only if
+    it says that this node lacks something, and the group serves no clients yet, are the other nodes tried.
+    `is_first_start` is True if the group has not worked since somebody brought it online.
+    """
+    for resource, spec in members.items():
+        run = runs[resource]
+        if not run.known or run.requested_state or not wanted[resource]:
+            continue
+        if run.on_probation and not _may_try_other_nodes(members, runs, run, is_first_start=is_first_start):
+            continue
+        # the states are written in full, so that the type checker narrows the type
+        if run.state not in ("failed", "cannot_here", "cannot_anywhere"):
+            continue
+        if not restart_policy.gives_up(run.counts, spec, run.state) or not resource_order.affects_group(resource):
+            continue
+        if run.state == "cannot_here":
+            return Reason(code="cannot_come_online_here", subject=spec.name, detail=run.detail)
+        restarts = len(run.counts.restarts)
+        detail = f"{run.detail} (after {counted(restarts, 'restart')})" if restarts else run.detail
+        return Reason(code="resource_failed_for_good", subject=spec.name, detail=detail)
+    return None
+
+
+def _may_try_other_nodes(
+    members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], run: ResourceRun, *, is_first_start: bool
+) -> bool:
+    """Return True if a resource on probation may take its group to another node.
+
+    The search ends with the first late retry. A group stays if a copy of the resource may still run here, or if it has
+    replicas, because the only copy of their data may be here.
+    """
+    if run.state != "cannot_here" or run.counts.retries or run.flags.found:
+        return False
+    if any(spec.is_replicated for spec in members.values()):
+        return False
+    return is_first_start or all(other.known and other.state in STOPPED_STATES for other in runs.values())
