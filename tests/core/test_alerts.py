@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import count, pairwise
 
-from quorate.core.alerts import GONE_S, HOLD_S, MOST_TRIES, AlertWatch, due_messages, with_result
+from quorate.core.alerts import GONE_S, HOLD_S, MOST_TRIES, START_HOLD_S, AlertWatch, due_messages, with_result
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import Alert, AlertReceiver

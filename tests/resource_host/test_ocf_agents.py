@@ -101,6 +101,15 @@ class Copies:
         return 0, action != "stop"
 
 
+async def test_all_that_an_agent_prints_when_it_fails_is_in_the_log() -> None:
+    world = World(
+        answer_call=lambda action, _: (7 if action == "monitor" else 1, False), output="no /var/log/db\nfailed\n"
+    )
+    outcome = await run_calls(find_type("ocf:heartbeat:Dummy"), {}, world, "online")
+    assert str(outcome.problem).endswith("start: failed")
+    assert outcome.log == ("warning: start: no /var/log/db", "warning: start: failed")
+
+
 async def test_service_of_a_promotable_agent_is_online_only_as_primary() -> None:
     kind = find_type("ocf:heartbeat:Stateful")
     agent = Copies(fails=False)

@@ -215,6 +215,8 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
     following = await send(shown="2", step="3", name="shop")  # somebody without a script first sees it here
     assert lacking in following
     assert button in following
+    last = await send(step="4", name="shop")
+    assert f"{lacking} It is not known if the service can run on node3." in last
     excluded = await send(shown="2", name="shop", exclude="node2")
     assert 'name="node:node2" value="never"' in excluded
     assert 'value="/opt/shop"' in excluded, "all answers are kept"

@@ -12,7 +12,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.messages.message import filled, with_kind
 from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS
 from quorate.model.resources.workload import Reason, ResourceState, shown_state
-from quorate.model.shown_text import readable
+from quorate.model.shown_text import in_state, readable
 
 NameOf = Callable[[int], str]
 """A function that returns the name of a node for its number."""
@@ -39,8 +39,7 @@ def sentence(reason: Reason, name_of: NameOf) -> str:
 def state_words(state: ResourceState) -> str:
     """Return the state of a resource as text after its name, such as "is online". Say if it cannot run."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
-    shown = shown_state(state)
-    return ("has failed" if shown == "failed" else f"is {readable(shown)}") + unable.get(state, "")
+    return in_state(shown_state(state)) + unable.get(state, "")
 
 
 def cause_sentence(cause: str) -> str:

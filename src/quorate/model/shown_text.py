@@ -40,6 +40,11 @@ def counted(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
+def in_state(state: str) -> str:
+    """Return the words that follow the name of a group or resource in this state, such as `is online`."""
+    return "has failed" if state == "failed" else f"is {readable(state)}"
+
+
 def listed(names: Sequence[str], last: str = "and") -> str:
     """Return names as people list them, such as n1, n2 or n3."""
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} {last} {names[-1]}"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.messages.message import with_kind
-from quorate.model.shown_text import readable
+from quorate.model.shown_text import in_state, readable
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
@@ -22,7 +22,7 @@ def group_page(found: GroupExplanation) -> Page:
         for node in found.nodes
     )
     return _without_empty_sections(
-        Section(sentences=(f"group {found.group} is {readable(found.state)}{on}",)),
+        Section(sentences=(f"group {found.group} {in_state(found.state)}{on}",)),
         Section("Why on this node", sentences=found.why_here),
         Section("Why it does not run", sentences=found.why_not_running),
         Section("What it waits for", sentences=found.waits_for),
@@ -50,7 +50,7 @@ def node_page(found: NodeExplanation) -> Page:
 def resource_page(found: ResourceExplanation) -> Page:
     """Return the page that explains the state of a resource."""
     return _without_empty_sections(
-        Section(sentences=(f"resource {found.resource} of group {found.group} is {readable(found.state)}",)),
+        Section(sentences=(f"resource {found.resource} of group {found.group} {in_state(found.state)}",)),
         Section("Why", sentences=found.why_so),
         Section("What it waits for", sentences=found.waits_for),
         Section("If it fails", sentences=found.if_it_fails),

@@ -13,6 +13,7 @@ from quorate.core.incidents.open_incident import EACH_GROUP_UP_TO
 from quorate.core.incidents.recorder import MAX_OPEN_S, IncidentRecorder
 from quorate.core.incidents.timeline import STAYS_S
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.incident import Incident, incident_sort_key
 from quorate.model.membership import JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
@@ -240,6 +241,21 @@ def test_group_that_stays_failed_causes_only_one_incident() -> None:
     seen.said("g", 40.0, states="failed", gives_up=GIVES_UP)
     seen.see(40.0 + STAYS_S, [])
     assert len(seen.book.ended) == 2
+
+
+def test_late_retry_that_fails_is_no_new_incident() -> None:
+    seen = Watched(nodes=2, failover_threshold=0)
+    seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
+    seen.see(1.0 + STAYS_S, [])
+    seen.said("g", 31.0, states="starting")
+    place = (seen.cluster.view.assignments["g"].record.owner, "g")
+    known = seen.cluster.view.facts[place]
+    failed = {own: ResourceFact(state="failed", retries=1) for own in known.record.resources}
+    seen.cluster.view.facts[place] = Known(
+        replace(known.record, resources=failed, gives_up=GIVES_UP), known.revision + 1
+    )
+    seen.see(32.0, [keys.fact_group(*place)])
+    assert (seen.book.under_way, len(seen.book.ended)) == (False, 1)
 
 
 def test_failure_from_before_the_observer_started_is_not_an_incident() -> None:

@@ -29,7 +29,8 @@ class NextDecisions(LocalValue):
 def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> NextDecisions:
     """Return what will happen to `group` next, as seen at `decision_time`."""
     result = decide(placement_state, group, decision_time)
-    waits = [in_words(placement_state.view, reason) for reason in result.waits]
+    # The explanation of a group names the failover limit among the reasons why the group does not run.
+    waits = [in_words(placement_state.view, reason) for reason in result.waits if reason.code != "failover_limit"]
     start = start_wait(placement_state.view, group, decision_time.wall_s)
     return NextDecisions(
         tuple(decision_words(placement_state.view, group, decision) for decision in result.decisions),

@@ -6,6 +6,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
+from quorate.core.failover.limit import failover_limit, recent_failovers
 from quorate.core.group_run.probation import on_probation
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.group_run.restart_policy import retry_pause_s
@@ -72,7 +73,7 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
         group,
         tuple(why),
         tuple(_waits(view, resource, now, fact, decision_time, remedies, wanted=wanted)),
-        tuple(_if_it_fails(view, resource, state)),
+        tuple(_if_it_fails(view, resource, state, decision_time)),
         tuple(_failures(view, resource)),
         tuple(dict.fromkeys(remedies)),
     )
@@ -177,7 +178,9 @@ def planned_restart(resource: ResourceSpec, state: ResourceFact, wall_s: float) 
     return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {left_s:.0f} s"
 
 
-def _if_it_fails(view: ClusterView, resource: ResourceSpec, state: ResourceFact | None) -> list[str]:
+def _if_it_fails(
+    view: ClusterView, resource: ResourceSpec, state: ResourceFact | None, decision_time: DecisionTime
+) -> list[str]:
     """Return what the restart policy of the resource does after the next failure."""
     sentences: list[str] = []
     spent = state.restarts if state is not None else 0
@@ -190,7 +193,9 @@ def _if_it_fails(view: ClusterView, resource: ResourceSpec, state: ResourceFact 
     else:
         sentences.append(f"restarts left on this node: {left} of {resource.restart_threshold} {period}")
     if resource.restart_action == 2 and resource.critical:
-        sentences.append("after that the group moves to another node")
+        stays = _is_at_failover_limit(view, resource.group, decision_time)
+        then = "stays, because it has reached its failover limit" if stays else "moves to another node"
+        sentences.append(f"after that the group {then}")
     elif not resource.critical:
         sentences.append("the resource is not critical, so the group runs without it")
     elif resource.restart_action == 1:
@@ -205,6 +210,13 @@ def _if_it_fails(view: ClusterView, resource: ResourceSpec, state: ResourceFact 
             "it cannot cause a failover"
         )
     return sentences
+
+
+def _is_at_failover_limit(view: ClusterView, group: str, decision_time: DecisionTime) -> bool:
+    spec, now = view.groups.get(group), view.assignments.get(group)
+    if spec is None or now is None:
+        return False
+    return len(recent_failovers(view, spec.record, now.record, decision_time)) >= failover_limit(view, spec.record)
 
 
 def _failures(view: ClusterView, resource: ResourceSpec) -> list[str]:

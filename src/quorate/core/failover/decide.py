@@ -234,7 +234,9 @@ def _fail_over(
     # Nodes on which the group has already failed within the failover period are tried last.
     tried = frozenset(r.node for r in now.no_failback_to if r.code == "failed_there") if recent else frozenset()
     best, against = choose(placement_state, group, "failover", owner=now.owner, without=tried | {now.owner})
-    if best is None and tried:
+    if best is not None and tried and best.reason.code == "only_one":
+        best = replace(best, reason=Reason(code="not_failed_there", node=best.node))
+    elif best is None and tried:
         best, against = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
     if best is None:
         return DecisionResult(waits=(Reason(code="nowhere_to_go"), *against))

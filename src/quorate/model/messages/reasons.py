@@ -204,6 +204,10 @@ REASONS: Final[Messages] = {
         "{node!n} is stopping",
         cause="All groups leave the node before its service ends.",
     ),
+    "not_failed_there": Message(
+        "{node!n} is the only possible node on which the group has not failed yet",
+        cause="Nodes on which the group has failed within the failover period are tried last.",
+    ),
     "not_listed": Message(
         "{node!n} does not belong to the cluster",
         cause="The node asks to be admitted, but it was never added, or it was evicted.",
