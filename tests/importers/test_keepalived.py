@@ -75,10 +75,9 @@ groups:
         health_check_interval_ms: 1000
         health_check_timeout_ms: 3000
         health_check_failures: 3
+        health_check_start_ms: 0
         restart_threshold: 0
-        restart_period_ms: 5000
         retry_period_on_failure_ms: 5000
-        retry_repeats: true
         properties: {address: 192.0.2.10, prefix_length: 24, network: eth1}
       inside-address-2: {type: ip_address, properties: {address: 192.0.2.11, prefix_length: 24, network: eth2}}
       inside-address-3: {type: ip_address, properties: {address: "2001:db8::10", prefix_length: 128, network: eth1}}

@@ -40,7 +40,6 @@ groups:
         type: systemd:nginx
         restart_threshold: 2
         restart_period_ms: 7200000
-        retry_period_on_failure_ms: 7200000
         pending_timeout_ms: 90000
         stop_failure_action: fence
         depends_on: "[old]"

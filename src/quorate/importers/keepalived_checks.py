@@ -67,10 +67,9 @@ def health_check(
         "health_check_interval_ms": min(one.interval_ms for one in used),
         "health_check_timeout_ms": sum(one.limit_ms for one in used),
         "health_check_failures": max(one.failures for one in used),
+        "health_check_start_ms": 0,
         "restart_threshold": 0,
-        "restart_period_ms": RETRY_MS,
         "retry_period_on_failure_ms": RETRY_MS,
-        "retry_repeats": True,
     }
 
 

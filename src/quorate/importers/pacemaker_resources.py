@@ -8,7 +8,7 @@ from quorate.importers.cib_tree import Element
 from quorate.importers.cib_values import ALWAYS, FALSE, TRUE, Pair, Pairs, pairs, read_score
 from quorate.importers.drafts import DraftGroup, milliseconds, usable_name, whole_number
 from quorate.importers.pacemaker_primitives import Primitive
-from quorate.importers.pacemaker_types import COMMON, NewResource
+from quorate.importers.pacemaker_types import NewResource
 from quorate.importers.report import ImportReport, Part
 from quorate.model.problems import warning
 from quorate.model.resources.resource_type import NEVER_MS
@@ -60,9 +60,7 @@ def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> N
                 made.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < ALWAYS else NEVER_MS)
                 made.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none is forgotten
             case "failure-timeout" if time_ms is not None:
-                retry_ms = COMMON["retry_period_on_failure_ms"].default
-                if made.set_common(pair.part, "restart_period_ms", time_ms) and time_ms > int(str(retry_ms)):
-                    made.draft.settings["retry_period_on_failure_ms"] = time_ms
+                made.set_common(pair.part, "restart_period_ms", time_ms)
             case "resource-stickiness" if number is not None and number >= 0:
                 group.stickiness += number
                 report.carried(pair.part, "auto_failback_type")
