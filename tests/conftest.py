@@ -69,6 +69,7 @@ TOGETHER = (
         "test_forced_quorum",
         "test_status_of_real_nodes",
     ),
+    ("test_real_services",),
     ("test_two_nodes",),
     ("test_two_and_light_witness",),
     (

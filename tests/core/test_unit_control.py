@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
+from quorate.core.fencing.required_proof import required_level
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.choose import place
 from quorate.model import keys
@@ -67,3 +68,11 @@ def test_node_without_the_unit_cannot_own_the_group(cluster: Cluster) -> None:
     assert [(reason.node, reason.code, reason.subject) for reason in placement.against] == [
         (2, "unit_missing", "nginx.service")
     ]
+
+
+def test_group_requires_a_watchdog_if_any_node_reports_that_its_unit_needs_its_stop(cluster: Cluster) -> None:
+    assert required_level(cluster.view, "g") == "lease"
+    cluster.put(
+        keys.fact(3, "units"), UnitsFact(node=3, incarnation="lost", needs_stop={"nginx.service": "uses docker"})
+    )
+    assert required_level(cluster.view, "g") == "watchdog"

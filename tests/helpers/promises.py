@@ -1,7 +1,7 @@
 """The checkers of promises 1 and 2: a group has one owner, and no acknowledged change is lost (design §1).
 
-A busy machine is no excuse for either, so one failure is final. A checker writes its verdict into a file before it
-fails the test. `./test` reads this file last, so neither a second try nor another exception can hide the verdict.
+A busy machine is no excuse for either, so one failure is final. A checker writes its finding into a file before it
+fails the test. `./test` reads this file last, so neither a second try nor another exception can hide the finding.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from quorate.lab import outages
 
-VERDICTS = "QUORATE_TEST_VERDICTS"
+FINDINGS = "QUORATE_TEST_FINDINGS"
 """The environment variable with the path of the file."""
 
 
@@ -34,8 +34,8 @@ def check_nothing_lost(missing: Collection[object]) -> None:
 def _check(broken: str, evidence: Collection[object]) -> None:
     if not evidence:
         return
-    verdict = f"{broken}: {list(evidence)[:5]} ({len(evidence)} in all)"
-    if path := os.environ.get(VERDICTS):
+    finding = f"{broken}: {list(evidence)[:5]} ({len(evidence)} in all)"
+    if path := os.environ.get(FINDINGS):
         with Path(path).open("a") as file:
-            file.write(f"{os.environ.get('PYTEST_CURRENT_TEST', 'outside of a test')}: {verdict}\n")
-    raise AssertionError(verdict)
+            file.write(f"{os.environ.get('PYTEST_CURRENT_TEST', 'outside of a test')}: {finding}\n")
+    raise AssertionError(finding)

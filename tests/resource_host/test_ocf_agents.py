@@ -17,17 +17,20 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.host_under_test import HostUnderTest, require_root
+from real_nodes.host_under_test import HostUnderTest, bring_online, require_root
 from real_nodes.under_watch import until
 
 from quorate.adapters.process.proc import stat_fields
+from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.resource_type import complete_properties
 from quorate.resources import UnknownType, find_type
+from quorate.resources.ocf_agent import agent_type
 from quorate.resources.ocf_metadata import AgentUnusable, read_metadata
-from quorate.sdk.memory import World
-from quorate.sdk.resource_type import ResourceFailed
+from quorate.sdk.memory import MemoryContext, World
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from quorate.sdk.testing import run_calls
-from quorate.wire.host_channel import Offline, Online, Open, ReportedState, Terminate
+from quorate.wire.host_channel import Offline, Online, Open, ReportedState, Search, Terminate
 
 METADATA = b"""<?xml version="1.0"?>
 <resource-agent name="web">
@@ -123,6 +126,35 @@ async def test_service_of_a_promotable_agent_is_online_only_as_primary() -> None
     outcome = await run_calls(kind, {"promote": False}, World(answer_call=agent), "online", "is_alive", "offline")
     assert outcome.problem is None
     assert "promote" not in agent.calls
+
+
+@pytest.mark.parametrize("first_refusal", ["monitor", "start"])
+async def test_agent_that_is_not_installed_lets_its_group_try_another_node(first_refusal: str) -> None:
+    def answer(action: str, _: bool) -> tuple[int, bool]:
+        return (7 if action == "monitor" != first_refusal else 5), False
+
+    kind, values = find_type("ocf:heartbeat:symlink"), {"link": "/a", "target": "/b"}
+    world = World(answer_call=answer)
+    context = MemoryContext(complete_properties(kind.manifest, values), world)
+    agent = kind(context)
+    with pytest.raises(CannotComeOnlineHere, match=f"code 5 when it was called with {first_refusal}"):
+        await agent.online()
+    await agent.terminate()  # an error would keep the group on this node
+
+
+@pytest.mark.parametrize("name", ["linbit:drbd", "heartbeat:galera", "heartbeat:conntrackd", "pacemaker:ping"])
+def test_agent_that_needs_several_copies_is_refused(name: str) -> None:
+    with pytest.raises(UnknownType, match=f"the agent {name.partition(':')[2]} only "):
+        find_type(f"ocf:{name}")
+
+
+def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
+    assert agent_refusal("own", {"start", "promote", "notify"})
+    assert not agent_refusal("own", {"start", "promote"})
+    kind = agent_type("ocf:heartbeat:pgsql")
+    objection = kind.objection("db", {"rep_mode": "sync"})
+    assert objection is not None
+    assert "needs copies on several nodes" in objection.reason
 
 
 # ---------------------------------------------------------------- real agents
@@ -307,3 +339,35 @@ def test_agent_says_why_no_node_can_run_its_service(host: HostUnderTest, data: P
     service.send(Open("r", "ocf:heartbeat:nginx", "web", {"configfile": f"{data}/missing.conf"}), Online("r", 1))
     state = service.state(ReportedState.CANNOT_ANYWHERE)
     assert state.detail.endswith(f"called with start: Cannot parse config file [{data}/missing.conf]")
+
+
+@pytest.mark.root
+def test_time_limit_of_an_agent_is_a_property_that_its_failure_names(host: HostUnderTest) -> None:
+    service, values = host.connect(), {"startdelay": "3600", "mondelay": "0", "stopdelay": "0"}
+    name = f"slow-{os.getpid()}"  # the agent keeps its state in a file with this name
+    service.send(Open("r", "ocf:heartbeat:Delay", name, {**values, "start_timeout_ms": 300}), Online("r", 1))
+    assert service.state(ReportedState.FAILED).detail.endswith("start: the limit is start_timeout_ms=300")
+    service.send(Open("r", "ocf:heartbeat:Delay", name, {**values, "startdelay": "0"}), Online("r", 1))
+    service.state(ReportedState.ONLINE)
+    service.send(Offline("r", 1))
+    service.state(ReportedState.OFFLINE)
+
+
+@pytest.mark.root
+def test_host_stops_a_deleted_resource_that_an_earlier_boot_has_left(tmp_path: Path) -> None:
+    require_root()
+    link, notes = tmp_path / "link", ("--start-notes", str(tmp_path / "notes"))
+    spec = Open("r", "ocf:heartbeat:symlink", "link", {"link": str(link), "target": "/etc/hostname"})
+    for folder in ("first boot", "second boot"):
+        (tmp_path / folder).mkdir()
+    with HostUnderTest(tmp_path / "first boot", *notes) as host:
+        bring_online(host.connect(), spec)
+    with HostUnderTest(tmp_path / "second boot", *notes) as host:
+        service = host.connect()
+        service.send(Search(1, "r", None, may_stop=False))
+        assert (bool(service.answer(1).body), link.is_symlink()) == (True, True)
+        service.send(Search(2, "r", None, may_stop=True))
+        assert (service.answer(2).body, link.is_symlink()) == ("", False)
+        link.symlink_to("/etc/hostname")
+        service.send(Search(3, "r", spec, may_stop=True))
+        assert (bool(service.answer(3).body), link.is_symlink()) == (True, True), "the cluster has not made this link"

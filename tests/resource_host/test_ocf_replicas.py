@@ -140,7 +140,8 @@ async def test_replica_that_has_followed_longest_becomes_primary_although_scores
     ("name", "reason"),
     [
         ("heartbeat:nginx", "cannot promote a replica"),
-        ("heartbeat:galera", "was not tried with replicas.* ocf:heartbeat:galera"),
+        ("heartbeat:mysql", "was not tried with replicas.* ocf:heartbeat:mysql"),
+        ("heartbeat:galera", "only works with copies on several nodes"),
         ("heartbeat:pgsql", "use the type postgresql"),
         ("heartbeat:missing", "has no OCF agent"),
     ],

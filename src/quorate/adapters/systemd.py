@@ -1,7 +1,4 @@
-"""Control systemd units with the program `systemctl`, and limit who can start them (decision 0162).
-
-A unit that the cluster runs gets an additional settings file. With this file, systemd starts the unit only while its
-permission file exists (`files.unit_permissions`), and never restarts the unit by itself.
+"""Ask systemd about units, and start and stop them, with the program `systemctl` (decision 0162).
 
 Root reaches systemd through its own socket, so the functions of this module also work without the message bus.
 """
@@ -10,40 +7,33 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import subprocess
+import os
+import re
 from pathlib import Path
 from typing import Final
 
-from quorate.files.unit_permissions import control_group_folder, permission_path, settings_path
+from quorate.files.control_groups import control_group_folder, kill_processes_in
 from quorate.model.base import LocalValue
+from quorate.model.resources import unit_forms
+from quorate.model.resources.unit_forms import UnitForm
 
 RUNNING: Final = Path("/run/systemd/system")
 """This folder exists only if systemd is the first process of the machine (sd_booted(3))."""
 KILL_INTERVAL_S: Final = 0.02
-ANSWER_LIMIT_S: Final = 5.0
-"""The longest wait until systemd says if a unit exists."""
+ANSWER_LIMIT_S: Final = 30.0
+"""The longest wait for an answer of systemd, in seconds. It does not answer while it reloads or replaces itself."""
+RETRY_S: Final = 0.05
 
-_PROPERTIES: Final = (
-    "Id",
-    "LoadState",
-    "ActiveState",
-    "SubState",
-    "Result",
-    "MainPID",
-    "Slice",
-    "StatusText",
-    "Type",
-    "Job",
+_STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
+_STATE: Final = ("Id", "LoadState", "ActiveState", "SubState", "Result", "MainPID", "Slice", "StatusText", "Job")
+_FAILED_COMMAND: Final = re.compile(r"ignore_errors=no ;.* status=[1-9]")
+_NOT_REACHED: Final = re.compile(
+    "Failed to (connect|get D-Bus)|Connection (reset|refused|timed out)|not connected|connection terminated"
+    "|disconnected|Broken pipe|Transport endpoint|Remote peer"
 )
-_SETTINGS_TEXT: Final = """\
-# Written by Quorate: this unit is a resource of the cluster, so only the cluster starts it.
-[Unit]
-ConditionPathExists={permission}
-Before=quorate.service
-
-[Service]
-Restart=no
-"""
+"""What systemctl prints while systemd replaces itself, as it does after each upgrade of its package."""
+_RESERVED_NAME: Final = re.compile(r"[_.]|cgroup\.|(cpu|cpuacct|cpuset|io|blkio|memory|devices|pids)\.[^.]*$")
+"""The names of units whose control groups begin with an additional underscore."""
 
 
 class SystemdFailed(Exception):
@@ -53,8 +43,6 @@ class SystemdFailed(Exception):
 class UnitStatus(LocalValue):
     """The state of a unit, in the words of systemd."""
 
-    name: str
-    """The name under which systemd runs the unit. Units can have other names, too."""
     load: str
     active: str
     detail: str
@@ -62,7 +50,8 @@ class UnitStatus(LocalValue):
     main_pid: int
     control_group: str
     """The control group in which systemd runs the unit, below the root of all control groups."""
-    kind: str
+    stop_has_failed: bool
+    """True if the unit has failed, and a stop command has failed or has not ended in time."""
     has_job: bool
     """True if systemd is going to start, stop or restart the unit."""
     text: str
@@ -71,7 +60,7 @@ class UnitStatus(LocalValue):
     @property
     def exists(self) -> bool:
         """Return True if this machine has the unit."""
-        return self.load == "loaded"
+        return self.load != "not-found"
 
     @property
     def runs(self) -> bool:
@@ -84,35 +73,45 @@ def is_running() -> bool:
     return RUNNING.is_dir()
 
 
-def missing_unit(unit: str) -> str:
-    """Return why this machine cannot run the unit, or an empty text if it has the unit. Call this in a thread."""
-    if not is_running():
-        return "systemd does not run on this node"
-    words = ("systemctl", "show", "--value", "--property=LoadState", unit)
+async def show(unit: str, *properties: str) -> dict[str, str]:
+    """Return these properties of a unit. A property with several values has a line for each. Raises SystemdFailed."""
     try:
-        done = subprocess.run(
-            words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=ANSWER_LIMIT_S
-        )
-    except subprocess.TimeoutExpired:
-        return f"systemd did not answer within {ANSWER_LIMIT_S:g} s"
-    return f"this node has no systemd unit {unit}" if done.stdout.strip() == "not-found" else ""
+        async with asyncio.timeout(ANSWER_LIMIT_S):
+            output = await _systemctl("show", f"--property={','.join(properties)}", "--", unit)
+    except TimeoutError:
+        raise SystemdFailed(f"systemd did not answer within {ANSWER_LIMIT_S:g} s") from None
+    found = dict.fromkeys(properties, "")
+    for name, _, value in (line.partition("=") for line in output.splitlines()):
+        found[name] = f"{found.get(name, '')}\n{value}".strip()
+    return found
 
 
 async def unit_status(unit: str) -> UnitStatus:
     """Return the state of a unit. Raises SystemdFailed."""
-    output = await _systemctl("show", unit, f"--property={','.join(_PROPERTIES)}")
-    found = dict(line.partition("=")[::2] for line in output.splitlines())
+    return _status(unit, await show(unit, *_STATE, *_STOP_COMMANDS))
+
+
+async def examine(unit: str) -> tuple[UnitStatus, UnitForm]:
+    """Return the state of a unit, and what belongs to it. Raises SystemdFailed."""
+    known = {unit: await show(unit, *_STATE, *unit_forms.PROPERTIES)}
+    while missing := set().union(*map(unit_forms.related_units, known.values())) - known.keys():
+        known |= {other: await show(other, *unit_forms.PROPERTIES) for other in missing}
+    return _status(unit, known[unit]), unit_forms.form_of(unit, known)
+
+
+def _status(unit: str, found: dict[str, str]) -> UnitStatus:
+    name = f"_{unit}" if _RESERVED_NAME.match(unit) else unit
+    command_failed = any(_FAILED_COMMAND.search(found[one]) for one in _STOP_COMMANDS)
     return UnitStatus(
-        name=found.get("Id", ""),
-        load=found.get("LoadState", ""),
-        active=found.get("ActiveState", ""),
-        detail=found.get("SubState", ""),
-        result=found.get("Result", ""),
-        main_pid=int(found.get("MainPID") or 0),
-        control_group=f"{_slice_group(found.get('Slice') or 'system.slice')}/{unit}",
-        kind=found.get("Type", ""),
-        has_job=found.get("Job", "0") not in {"", "0"},
-        text=found.get("StatusText", ""),
+        load=found["LoadState"],
+        active=found["ActiveState"],
+        detail=found["SubState"],
+        result=found["Result"],
+        main_pid=int(found["MainPID"] or 0),
+        control_group=f"{_slice_group(found['Slice'] or 'system.slice')}/{name}",
+        stop_has_failed=found["ActiveState"] == "failed" and (command_failed or found["Result"] == "timeout"),
+        has_job=found["Job"] not in {"", "0"},
+        text=found["StatusText"],
     )
 
 
@@ -124,24 +123,25 @@ def _slice_group(name: str) -> str:
     return "".join(f"/{'-'.join(parts[: count + 1])}.slice" for count in range(len(parts)))
 
 
-async def start_unit(unit: str) -> None:
-    """Start a unit, and wait until systemd has finished the start. Raises SystemdFailed."""
-    await _systemctl("start", unit)
+async def start_units(*units: str) -> None:
+    """Start units together, and wait until systemd has finished their start. Raises SystemdFailed."""
+    await _systemctl("start", "--", *units)
 
 
-async def stop_unit(unit: str) -> None:
-    """Stop a unit, and wait until systemd has finished the stop. Raises SystemdFailed.
+async def stop_units(*units: str) -> None:
+    """Stop units one after the other, and wait until systemd has finished their stop. Raises SystemdFailed.
 
     While the machine shuts down, systemd has already planned this stop for later. The mode `ignore-dependencies` stops
-    the unit now.
+    a unit now.
     """
-    await _systemctl("stop", "--job-mode=ignore-dependencies", unit)
+    for unit in units:
+        await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit)
 
 
-async def forget_failure(unit: str) -> None:
-    """Let systemd forget that the unit has failed, so that no limit of starts delays the next start."""
-    with contextlib.suppress(SystemdFailed):  # systemd has already forgotten the unit
-        await _systemctl("reset-failed", unit)
+async def forget_failures(*units: str) -> None:
+    """Let systemd forget that the units have failed, so that no limit of starts delays the next start."""
+    with contextlib.suppress(SystemdFailed):  # systemd has already forgotten a unit
+        await _systemctl("reset-failed", "--", *units)
 
 
 async def reload() -> None:
@@ -150,46 +150,37 @@ async def reload() -> None:
 
 
 async def _systemctl(*words: str) -> str:
+    """Return what systemctl prints. Repeat the command while systemd cannot be reached, up to `ANSWER_LIMIT_S`."""
+    for _ in range(round(ANSWER_LIMIT_S / RETRY_S)):
+        try:
+            return await _run(words)
+        except SystemdFailed as problem:
+            if not _NOT_REACHED.search(str(problem)):
+                raise
+        await asyncio.sleep(RETRY_S)
+    return await _run(words)
+
+
+async def _run(words: tuple[str, ...]) -> str:
     try:
         process = await asyncio.create_subprocess_exec(
-            *("systemctl", "--no-pager", "--no-ask-password", "--quiet", *words),
+            *("systemctl", "--no-pager", "--no-ask-password", *words),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
+            env={**os.environ, "LC_ALL": "C"},
         )
     except OSError as problem:
         raise SystemdFailed(f"systemctl cannot be started: {problem}") from problem
-    output, errors = await process.communicate()
+    try:
+        output, errors = await process.communicate()
+    except asyncio.CancelledError:
+        with contextlib.suppress(ProcessLookupError):
+            process.kill()  # systemd goes on with its job
+        raise
     if process.returncode:
         raise SystemdFailed(" ".join(errors.decode(errors="replace").split()) or f"exit status {process.returncode}")
     return output.decode(errors="replace")
-
-
-# ---------------------------------------------------------------- control of units
-
-
-def take_control(unit: str) -> bool:
-    """Write the settings file that lets only the cluster start the unit. Return True if the file was changed.
-
-    The settings are in force after the next `reload`. Raises OSError.
-    """
-    path, text = settings_path(unit), _SETTINGS_TEXT.format(permission=permission_path(unit))
-    if path.exists() and path.read_text() == text:
-        return False
-    path.parent.mkdir(parents=True, exist_ok=True)
-    unfinished = path.with_suffix(".new")
-    unfinished.write_text(text)
-    unfinished.replace(path)
-    return True
-
-
-def processes_of(control_group: str) -> list[int]:
-    """Return the ids of all processes of a unit. Return none if its control group does not exist."""
-    found: list[int] = []
-    for procs in control_group_folder(control_group).rglob("cgroup.procs"):
-        with contextlib.suppress(OSError):  # the control group was removed a moment ago
-            found += map(int, procs.read_text().split())
-    return found
 
 
 async def kill_unit(control_group: str) -> None:
@@ -197,8 +188,5 @@ async def kill_unit(control_group: str) -> None:
 
     One kill is not enough, because systemd can start more commands of the unit after it (ExecStopPost=).
     """
-    folder = control_group_folder(control_group)
-    while folder.exists():
-        with contextlib.suppress(FileNotFoundError):
-            (folder / "cgroup.kill").write_text("1")
+    while kill_processes_in(control_group_folder(control_group)):  # noqa: ASYNC110 - each check kills again
         await asyncio.sleep(KILL_INTERVAL_S)

@@ -12,7 +12,7 @@ from quorate.control.queries import can_run as checks
 from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
-from quorate.model.problems import Problem, Refused, error
+from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
 from quorate.model.resources.units import unit_of
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
@@ -54,15 +54,18 @@ async def objections_of_nodes(
     this node need not be a possible owner.
     """
     unit = unit_of(new.type)
-    if not unit or not (objections or new.possible_owners):
+    if not unit or has_errors(objections) or not (objections or new.possible_owners):
         return objections
     try:
         answer = await can_run(replace(call, body=new))
     except Refused:  # the change reports what is wrong with the request
         return objections
-    if answer.silent or not any(one.code == "unit_exists" and not one.passed_on for one in answer.checks):
-        return objections
-    return [error("unit_on_no_node", where="type", override="--ignore-agent", unit=unit)]
+    nowhere = {one.code: one.what for one in answer.checks if not one.passed_on and not answer.silent}
+    if "unit_exists" in nowhere:
+        return [error("unit_on_no_node", where="type", override="--ignore-agent", unit=unit)]
+    if "unit_usable" in nowhere:
+        return [error("unit_usable_on_no_node", where="type", override="--ignore-agent", found=nowhere["unit_usable"])]
+    return objections
 
 
 async def _answers_in_time(

@@ -17,10 +17,19 @@ def units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
 def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason | None:
     """Return a reason with the first unit that the node reports as missing. Return None if it reports none."""
     known = view.units.get(node)
-    reported = known.record.units if known is not None else {}
-    return next(
-        (Reason(code="unit_missing", node=node, subject=u) for u in units if reported.get(u) == "missing"), None
-    )
+    unit = next((one for one in units if known is not None and known.record.units.get(one) == "missing"), None)
+    if known is None or unit is None:
+        return None
+    if why := known.record.unusable.get(unit):
+        return Reason(code="unit_unusable", node=node, subject=unit, detail=why)
+    return Reason(code="unit_missing", node=node, subject=unit)
+
+
+def need_of_stop(view: ClusterView, spec: ResourceSpec) -> str:
+    """Return why it is not enough to kill the processes of a resource's unit, as any node reports it. Otherwise ""."""
+    unit = unit_of(spec.type)
+    reports = view.units.values() if unit else ()
+    return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 
 
 def uncontrolled_unit(view: ClusterView, owner: int, units: Iterable[str]) -> Reason | None:

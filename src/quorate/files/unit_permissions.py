@@ -4,6 +4,9 @@ Each unit gets an additional *settings file*. With it, systemd starts the unit o
 unit exists. A permission file contains the control group of its unit. So every process of Quorate, and also the stop
 commands of `quorate.service`, can end the unit without the help of systemd.
 
+If it is not enough to kill its processes, a running unit also has a *stop list*, with the units that systemd must stop
+(decision 0207).
+
 The sentinel loads this module, so this module uses only Python's standard library.
 """
 
@@ -12,45 +15,101 @@ from __future__ import annotations
 import contextlib
 import os
 import subprocess
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-PERMISSIONS: Final = Path("/run/quorate/may-run")
-SETTINGS: Final = Path("/etc/systemd/system")
-SETTINGS_FILE: Final = "quorate.conf"
-CONTROL_GROUPS: Final = Path("/sys/fs/cgroup")
+from quorate.files.control_groups import control_group_folder, kill_processes_in
+from quorate.files.paths import write_file
 
+PERMISSIONS: Final = Path("/run/quorate/may-run")
+STOP_LISTS: Final = Path("/run/quorate/must-stop")
+SETTINGS: Final = Path("/etc/systemd/system")
+BLOCK_FILE: Final = "former-cluster.conf"
+"""The settings file that keeps a unit from starting after this machine has left its cluster."""
+
+_CONDITION_TEXT: Final = """\
+# Written by Quorate: {unit} is a resource of the cluster, so only the cluster starts this unit.
+[Unit]
+ConditionPathExists={permission}
+"""
+_UNIT_TEXT: Final = "Before=quorate.service\n\n[Service]\nRestart=no\n"
+_BLOCK_TEXT: Final = """\
+# Written by Quorate: this unit was a resource of a cluster that this machine has left, and may still run there.
+# To let this machine start the unit again, delete this file, and run: systemctl daemon-reload
+[Unit]
+ConditionPathExists=!{path}
+"""
 _KILL_UNTIL_REMOVED: Final = 'while [ -e "$1" ]; do echo 1 >"$1/cgroup.kill"; sleep 0.02; done 2>/dev/null'
 
 
-def settings_path(unit: str) -> Path:
-    """Return the path of the settings file that lets only the cluster start the unit."""
-    return SETTINGS / f"{unit}.d" / SETTINGS_FILE
+def take_control(members: Mapping[str, Iterable[str]]) -> bool:
+    """Let only the cluster start these units, each with its members. Let everybody start all other units again.
 
-
-def controlled_units() -> frozenset[str]:
-    """Return the units that only the cluster can start on this machine."""
-    return frozenset(path.parent.name.removesuffix(".d") for path in SETTINGS.glob(f"*.service.d/{SETTINGS_FILE}"))
-
-
-def release_control(unit: str) -> None:
-    """Delete the settings file of a unit. After the next reload of systemd, everybody can start the unit again.
-
-    Raises OSError.
+    Return True if a settings file was changed. It is in force after the next reload of systemd. Raises OSError.
     """
-    path = settings_path(unit)
-    path.unlink(missing_ok=True)
+    wanted: dict[Path, str] = {}
+    for unit, names in members.items():
+        text = _CONDITION_TEXT.format(unit=unit, permission=permission_path(unit))
+        wanted |= {SETTINGS / f"{name}.d" / f"quorate.{unit}.conf": text for name in names if name != unit}
+        wanted[SETTINGS / f"{unit}.d" / "quorate.conf"] = text + _UNIT_TEXT
+    written = [path for path, text in wanted.items() if _write(path, text)]
+    unused = {*_settings_files(), *(path.with_name(BLOCK_FILE) for path in wanted)} - wanted.keys()
+    return bool([path for path in unused if _delete(path)] or written)
+
+
+def block_units() -> None:
+    """Keep the units of the cluster from starting on this machine, which leaves the cluster. Raises OSError.
+
+    Most units are enabled. So the next boot would start a second copy of a service that still runs in the cluster.
+    """
+    files = _settings_files()
+    for path in files:
+        _write(block := path.with_name(BLOCK_FILE), _BLOCK_TEXT.format(path=block))
+        path.unlink()
+    if files:
+        subprocess.run(("systemctl", "daemon-reload"), stdin=subprocess.DEVNULL, check=False)
+
+
+def blocked_units() -> dict[str, Path]:
+    """Return the units of a former cluster that this machine does not start, each with the file that prevents it."""
+    return {path.parent.name.removesuffix(".d"): path for path in sorted(SETTINGS.glob(f"*.d/{BLOCK_FILE}"))}
+
+
+def _settings_files() -> list[Path]:
+    return [*SETTINGS.glob("*.service.d/quorate.conf"), *SETTINGS.glob("*.d/quorate.*.service.conf")]
+
+
+def _write(path: Path, text: str) -> bool:
+    if path.exists() and path.read_text() == text:
+        return False
+    path.parent.mkdir(parents=True, exist_ok=True)
+    folder = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        write_file(folder, path.name, text.encode(), 0o644)  # a file that a power loss empties would not stop the unit
+    finally:
+        os.close(folder)
+    return True
+
+
+def _delete(path: Path) -> bool:
+    if not path.exists():
+        return False
+    path.unlink()
     with contextlib.suppress(OSError):
         path.parent.rmdir()  # other settings may be in this folder
+    return True
 
 
-def release_all_units() -> None:
-    """Let everybody start all units again, because this machine is not a node any more. Raises OSError."""
-    units = controlled_units()
-    for unit in units:
-        release_control(unit)
-    if units:
-        subprocess.run(("systemctl", "daemon-reload"), stdin=subprocess.DEVNULL, check=False)
+def stop_list_path(unit: str) -> Path:
+    """Return the path of the file that exists from the start of the unit until its stop commands have worked."""
+    return STOP_LISTS / unit
+
+
+def write_stop_list(unit: str, members: Iterable[str]) -> None:
+    """Note that only the stop of these units, in this order, ends the unit. Raises OSError."""
+    STOP_LISTS.mkdir(mode=0o755, parents=True, exist_ok=True)
+    stop_list_path(unit).write_text(" ".join(members))
 
 
 def permission_path(unit: str) -> Path:
@@ -69,11 +128,6 @@ def forbid_start(unit: str) -> None:
     permission_path(unit).unlink(missing_ok=True)
 
 
-def control_group_folder(control_group: str) -> Path:
-    """Return the folder of a unit's control group, which exists as long as systemd runs anything of the unit."""
-    return CONTROL_GROUPS / control_group.lstrip("/")
-
-
 def end_unit(unit: str, control_group: str) -> int:
     """Forbid the unit, and kill all its processes until systemd has removed its control group.
 
@@ -82,9 +136,7 @@ def end_unit(unit: str, control_group: str) -> int:
     """
     forbid_start(unit)
     folder = control_group_folder(control_group)
-    try:
-        (folder / "cgroup.kill").write_text("1")
-    except FileNotFoundError:
+    if not kill_processes_in(folder):
         return -1
     arguments = ("sh", "-c", _KILL_UNTIL_REMOVED, "sh", str(folder))
     return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))

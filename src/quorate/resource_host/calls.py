@@ -57,6 +57,13 @@ class CallTable:
             if call.resource_id == resource_id and call.ends_by_s is None:
                 self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
 
+    def renew(self, resource_id: str) -> None:
+        """Begin the time limits of the calls of a resource again, because its type has reported progress."""
+        now_s = boot_time_s()
+        for number, call in list(self._calls.items()):
+            if call.resource_id == resource_id and call.ends_by_s is not None:
+                self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
+
     def overdue(self, now_s: float) -> RunningCall | None:
         """Return a call that has exceeded its time limit, or None."""
         calls = list(self._calls.values())

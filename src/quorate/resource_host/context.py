@@ -19,6 +19,7 @@ from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.resource_host import phases
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.facilities import Facilities
+from quorate.resource_host.start_notes import StartNotes
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.sdk.facilities import Addresses, Processes
 from quorate.sdk.mounts import Mounts
@@ -53,6 +54,7 @@ class ResourceHost(Protocol):
 
     calls: CallTable
     secret_keys: SecretKeys
+    start_notes: StartNotes
 
     def report(self, state: State | ReplicaReport) -> None:
         """Send the state of a resource to every connected service."""
@@ -142,7 +144,7 @@ class InstanceContext(Context):
             raise CannotComeOnlineAnywhere(f"secret property {name} lost its value in a restore; set it again")
         try:
             value = await asyncio.to_thread(
-                self._resource_host.secret_keys.open, secret, resource_binding(self.resource_id, name)
+                self._resource_host.secret_keys.open, secret, resource_binding(self._instance.spec.resource_id, name)
             )
         except CannotOpen as problem:
             raise CannotComeOnlineHere(f"secret property {name} cannot be read: {problem}") from problem
@@ -199,6 +201,7 @@ class InstanceContext(Context):
 
     @override
     def report_progress(self, detail: str = "") -> None:
+        self._resource_host.calls.renew(self._instance.resource_id)
         if self._progress_reports.take():
             self._instance.handle_event(phases.Progress(readable(detail)))
 

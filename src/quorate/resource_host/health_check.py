@@ -136,7 +136,7 @@ async def _request(url: str) -> None:
 
 async def _run(program: Program, spec: Open, processes: Processes) -> None:
     try:
-        sandbox = await processes.open_sandbox(lambda: None)
+        sandbox = await processes.open_sandbox(lambda: None, sees_machine=True)
         try:
             end = await sandbox.call(program, limit_ms=spec.health_check_timeout_ms)
         finally:

@@ -11,9 +11,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from functools import partial
-from typing import Any, assert_never
+from typing import Any, Final, assert_never
 
 from quorate.model.base import replace
+from quorate.model.resources.agents import is_agent
 from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
@@ -40,14 +41,25 @@ from quorate.sdk.resource_type import (
 from quorate.wire.host_channel import ControlAnswer, FailureKind, Open, ReplicaReport, ReportedState, State, encode
 from quorate.wire.lease_page import boot_time_s
 
+SEARCH_SUFFIX: Final = "~"
+"""The end of the id under which an agent is asked for leftovers, beside the instance of the resource itself."""
+
 
 class Instance:
     """Runs one resource in a resource host, from `open` to `close`."""
 
     def __init__(
-        self, spec: Open, kind: type[ResourceType], properties: Mapping[str, PropertyValue], resource_host: ResourceHost
+        self,
+        spec: Open,
+        kind: type[ResourceType],
+        properties: Mapping[str, PropertyValue],
+        resource_host: ResourceHost,
+        *,
+        is_search: bool = False,
     ) -> None:
-        self.resource_id = spec.resource_id
+        self.is_search = is_search
+        """True if this instance only looks for leftovers of a resource that does not run here."""
+        self.resource_id = spec.resource_id + SEARCH_SUFFIX * is_search
         self.spec = spec
         self.properties = properties
         self.secrets: Mapping[str, Secret] = spec.secrets
@@ -59,6 +71,7 @@ class Instance:
         here."""
         self.reports = ProgramReports()
         """What the programs of the resource have reported since the last start."""
+        self._has_start_note = False
         self._probed_token = 0
         self._resource_host = resource_host
         self._waiting_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
@@ -181,6 +194,17 @@ class Instance:
         last = (("deleted", self._type.deleted),) if deleted else ()
         await self._notify_type(self._notice_task, (*last, ("close", self._type.close)))
         self._calls.forget()
+
+    async def search(self, *, stops: bool) -> str:
+        """Return what `probe` of the resource type finds. With `stops`, end it. Raises what the type raises."""
+        try:
+            found = await self._calls.call("probe", self._type.probe)
+            if stops:
+                await self._calls.call("end found", self._type.end_found)
+            return found
+        finally:
+            await self._calls.call("terminate", self._type.terminate)
+            self._calls.forget()
 
     # What the replica asks for
     # ------------------------------------------------------------------------------------------------------------------
@@ -313,6 +337,7 @@ class Instance:
                 await call_type(self._type.end_found)
             self._probed_token = token
         await self._resource_host.register_other_changes(self)
+        await self._write_start_note()
         if self.replica is None:
             await call_type(self._type.online)
         elif self.promotion is None:
@@ -320,8 +345,23 @@ class Instance:
         else:
             await self.replica.promote(self.promotion, token, partial(call_type, self._type.online))
 
+    async def _write_start_note(self) -> None:
+        if not is_agent(self.spec.type_name):
+            return
+        notes, self._has_start_note = self._resource_host.start_notes, True
+        try:
+            await asyncio.to_thread(notes.write, self.spec, self.token, changes_more=self.kind.manifest.changes_more)
+        except OSError as problem:  # a full disk must not prevent a takeover
+            self.log(f"after a crash, the cluster will not know that it ran here: {problem}", level="warning")
+
+    def _delete_start_note(self) -> None:
+        if self._has_start_note:
+            self._has_start_note = False
+            self._resource_host.start_notes.delete(self.resource_id)
+
     async def _go_offline(self) -> None:
         await call_type(self._type.offline)
+        self._delete_start_note()
         if self.replica is not None:
             self.replica.ended()
         # The node may stop as soon as the resource is reported as offline, so the sentinel must know it before.
@@ -343,6 +383,8 @@ class Instance:
 
     async def _terminate(self) -> None:
         await self._end.run(self._may_force, lambda problem: self.handle_event(phases.StopFailed(problem)))
+        if self.kind.manifest.changes_more:  # other agents were only killed, and can have left files
+            self._delete_start_note()
         await self._resource_host.release_other_changes(self)
         if self.replica is not None:
             self.replica.ended()

@@ -50,6 +50,10 @@ class _VisibleUnits(MemoryUnits):
         return await self._units.missing(unit)
 
     @override
+    async def unusable(self, unit: str) -> str:
+        return await self._units.unusable(unit)
+
+    @override
     async def running(self, unit: str) -> bool:
         return await self._units.running(unit)
 

@@ -17,6 +17,7 @@ import itertools
 import os
 import signal
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 
 from quorate.adapters.process.launcher import ContainedProcess, Exit, Launch, Launcher
 from quorate.adapters.process.proc import start_time_ticks
@@ -25,6 +26,7 @@ from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
 from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramGroup, first_controllers
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.program_socket import ProgramSocket
+from quorate.resource_host.sandbox_place import parent_of_sandboxes
 from quorate.sdk.facilities import (
     CallEnd,
     CannotLimit,
@@ -38,7 +40,7 @@ from quorate.sdk.facilities import (
     Sandbox,
 )
 from quorate.sdk.overriding import override
-from quorate.wire.holdings import ProcessHolding
+from quorate.wire.holdings import ControlGroupHolding, Holding, ProcessHolding
 
 
 class HostedProgram(RunningProgram):
@@ -190,11 +192,14 @@ class HostedProcesses(Processes):
         return HostedProgram(process, limits)
 
     @override
-    async def open_sandbox(self, on_empty: Callable[[], None]) -> Sandbox:
+    async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
         self._check_lease()
         registration = _Registration(self._resource_id, self._holdings, self._check_lease)
         try:
-            opened = await self._launcher.open_sandbox(registration.register)
+            if sees_machine and (parent := await parent_of_sandboxes()) is not None:
+                opened = await self._launcher.open_machine_sandbox(parent, registration.register_control_group)
+            else:
+                opened = await self._launcher.open_sandbox(registration.register)
         except BaseException as problem:
             self._release(registration)
             if isinstance(problem, LaunchFailed):
@@ -260,6 +265,8 @@ class HostedProcesses(Processes):
         environment = {
             "PATH": os.environ.get("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
             "LANG": os.environ.get("LANG", "C.UTF-8"),
+            # Otherwise an init script would ask systemd to start the service, outside of the sandbox.
+            "SYSTEMCTL_SKIP_REDIRECT": "1",
             **program.environment,
             **self._extra_environment(),
         }
@@ -301,12 +308,19 @@ class _Registration:
         self._resource_id = resource_id
         self._holdings = holdings
         self._check_lease = check_lease
-        self._holding: ProcessHolding | None = None
+        self._holding: Holding | None = None
 
     async def register(self, pid: int, start_time_ticks: int) -> None:
         """Register the first process of the sandbox. Raises HoldRefused."""
-        self._holding = ProcessHolding(pid, start_time_ticks)
-        await self._holdings.register(self._resource_id, self._holding)
+        await self._register(ProcessHolding(pid, start_time_ticks))
+
+    async def register_control_group(self, folder: Path) -> None:
+        """Register the control group of a machine sandbox. Raises HoldRefused."""
+        await self._register(ControlGroupHolding(str(folder)))
+
+    async def _register(self, holding: Holding) -> None:
+        self._holding = holding
+        await self._holdings.register(self._resource_id, holding)
         self._check_lease()  # it may have expired in the meantime
 
     async def release(self) -> None:

@@ -34,7 +34,8 @@ from quorate.resource_host.addresses import AddressTable, HostedAddresses
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.instance import SEARCH_SUFFIX, Instance
+from quorate.resource_host.leftovers import Leftovers
 from quorate.resource_host.mounts import HostedMounts
 from quorate.resource_host.own_code import OwnCode
 from quorate.resource_host.processes import HostedProcesses
@@ -43,6 +44,7 @@ from quorate.resource_host.program_socket import ProgramSocket
 from quorate.resource_host.reservations import HostedReservations
 from quorate.resource_host.server import Connection, Server
 from quorate.resource_host.service_requests import ServiceRequests
+from quorate.resource_host.start_notes import StartNotes
 from quorate.resource_host.stored_values import HostedValues
 from quorate.resource_host.type_code import readable
 from quorate.resource_host.units import HostedUnits
@@ -74,6 +76,7 @@ class HostSettings(LocalValue, kw_only=True):
     secret_keys: Path
     replicas: Path
     """The folder with what the node must know about its replicas after a restart."""
+    start_notes: Path
 
 
 class Runner:
@@ -117,6 +120,8 @@ class Runner:
         self._server = Server(self.inventory, self._command, self._requests.service_connected)
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""
+        self.start_notes = StartNotes(settings.start_notes, settings.socket.parent, settings.name)
+        self._leftovers = Leftovers(self.start_notes, self._holdings, self._ask_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
 
     async def run(self) -> None:
@@ -126,6 +131,9 @@ class Runner:
             loop.add_signal_handler(number, self._stopping.set)
         self._watchdog_thread.start()
         try:
+            for note in self.start_notes.of_dead_host():
+                if note.changes_more:
+                    self._before_commands(note.spec.resource_id, self._leftovers.stop_after_crash(note))
             await self._server.start(self._settings.socket)
             await self._stopping.wait()
             for instance in self._instances.values():
@@ -149,10 +157,11 @@ class Runner:
             pid=os.getpid(),
             states=(
                 *(instance.state() for instance in self._instances.values()),
+                *self._leftovers.stopping.values(),
                 *(
                     _waiting_state(command)
                     for command in self._waiting.values()
-                    if command.resource_id not in self._instances
+                    if command.resource_id not in {*self._instances, *self._leftovers.stopping}
                 ),
             ),
             highest_tokens=dict(self._highest_tokens),
@@ -172,7 +181,7 @@ class Runner:
 
     def log(self, resource_id: str, level: LogLevel, text: str) -> None:
         """Send a line to the cluster log."""
-        self._server.broadcast(channel.LogRecord(resource_id, level, text, boot_time_s()))
+        self._server.broadcast(channel.LogRecord(resource_id.removesuffix(SEARCH_SUFFIX), level, text, boot_time_s()))
 
     def held(self, resource_id: str, *, held: bool) -> None:
         """Tell the watchdog thread if the resource must end at the end of the lease."""
@@ -248,6 +257,8 @@ class Runner:
                 self._prepare(command)
             case channel.ReplicaStep():
                 self._replica_step(command)
+            case channel.Search():
+                self._search(command, connection)
             case channel.RequestAnswer():
                 self._requests.answered(command)
             case channel.Control(request_id, resource_id, verb, body):
@@ -262,6 +273,34 @@ class Runner:
                 self._change_state(command)
             case _ as unreachable:
                 assert_never(unreachable)
+
+    def _search(self, command: channel.Search, connection: Connection) -> None:
+        instance = self._instances.get(command.resource_id)
+        runs = instance is not None and instance.resource.phase is not phases.Phase.OFFLINE
+        if runs or command.resource_id in self._opening or not self._watchdog_thread.lease_is_valid():
+            connection.send(channel.ControlAnswer(command.request_id))
+            return
+
+        async def answer() -> None:
+            connection.send(await self._leftovers.search(command))
+
+        self._before_commands(command.resource_id, asyncio.create_task(answer(), name=f"search {command.resource_id}"))
+
+    def _before_commands(self, resource_id: str, task: asyncio.Task[None]) -> None:
+        """Let all further commands for a resource wait for the end of a task."""
+        self._opening[resource_id] = task
+        task.add_done_callback(lambda _: self._opening.pop(resource_id))
+
+    async def _ask_agent(self, spec: channel.Open, stops: bool) -> str:
+        """Ask an agent in an instance of its own, which can have other properties than the resource has now."""
+        kind = await asyncio.to_thread(find_type, spec.type_name)
+        properties = complete_properties(kind.manifest, spec.properties, spec.secrets)
+        instance = Instance(spec, kind, properties, self, is_search=True)
+        try:
+            return await instance.search(stops=stops)
+        finally:
+            del self._ends[instance.resource_id]
+            self._sockets.pop(instance.resource_id).close()
 
     def _prepare(self, command: channel.Prepare) -> None:
         opening = self._opening.get(command.resource_id)

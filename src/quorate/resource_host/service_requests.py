@@ -36,6 +36,8 @@ class ServiceRequests:
 
     async def ask(self, instance: Instance, request: ProgramRequest) -> ProgramAnswer:
         """Return the answer of the service, or a refusal if no service answers in time."""
+        if instance.is_search:  # the resource does not run here, so the service would never answer
+            return refusal(503, error("program_service_silent"))
         reports, request_id = instance.reports, uuid.uuid4().hex
         takes_lock = request.path.startswith(LOCKS)
         reports.uses_locks |= takes_lock

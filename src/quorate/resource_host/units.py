@@ -16,12 +16,16 @@ import asyncio
 import contextlib
 import os
 from collections.abc import Callable
+from pathlib import Path
 from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
-from quorate.files.unit_permissions import allow_start, forbid_start
+from quorate.files.control_groups import control_group_folder, processes_in
+from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
+from quorate.model.resources.unit_forms import UnitForm
 from quorate.resource_host.holdings import HoldingsClient
+from quorate.resource_host.unit_stop import stop_completely
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.overriding import override
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
@@ -31,6 +35,8 @@ SETTLING_CHECK_S: Final = 0.005
 """Seconds before the first question to systemd after a process of a unit has ended. The pauses grow up to
 `SETTLING_S`, because a unit may run commands for its stop."""
 SETTLING_S: Final = 0.5
+CLEAN_UP_LIMIT_S: Final = 5.0
+"""How long systemd may clean up after the main process of a unit has crashed, in seconds. Then the unit has failed."""
 
 
 class HostedUnits(Units):
@@ -41,11 +47,20 @@ class HostedUnits(Units):
         self._holdings = holdings
         self._lease_is_valid = lease_is_valid
         self._held: dict[str, UnitHolding] = {}
+        self._members: dict[str, tuple[str, ...]] = {}
+        """The units that must stop with each unit that was started, in their order."""
         self._watches: dict[str, asyncio.Task[None]] = {}
 
     @override
     async def missing(self, unit: str) -> str:
-        return await asyncio.to_thread(systemd.missing_unit, unit)
+        if not systemd.is_running():
+            return "systemd does not run on this node"
+        return "" if (await self._status(unit)).exists else f"this node has no systemd unit {unit}"
+
+    @override
+    async def unusable(self, unit: str) -> str:
+        _, form = await self._examine(unit)
+        return form.fault or form.refusal
 
     @override
     async def running(self, unit: str) -> bool:
@@ -55,18 +70,22 @@ class HostedUnits(Units):
     async def start(self, unit: str, on_end: Callable[[str], None]) -> None:
         if not systemd.is_running():
             raise UnitMissing("systemd does not run on this node")
-        status = await self._status(unit)
+        status, form = await self._examine(unit)
         if not status.exists:
-            raise UnitMissing(f"this node has no systemd unit {unit} (systemd says: {status.load})")
+            raise UnitMissing(f"this node has no systemd unit {unit}")
+        if form.fault or form.refusal:
+            raise UnitMissing(f"{unit} {form.fault or form.refusal}")
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
         holding = UnitHolding(unit, status.control_group)
         await self._holdings.register(self._resource_id, holding)
-        self._held[unit] = holding
+        self._held[unit], self._members[unit] = holding, form.members
         try:
+            if form.needs_stop:
+                write_stop_list(unit, form.members)
             allow_start(unit, status.control_group)
-            await systemd.forget_failure(unit)
-            await systemd.start_unit(unit)
+            await systemd.forget_failures(*form.members)
+            await systemd.start_units(*form.triggers, unit)
         except (OSError, SystemdFailed) as problem:
             status = await self._status(unit)
             await self.kill(unit)
@@ -76,6 +95,12 @@ class HostedUnits(Units):
         if not status.runs or status.control_group != holding.control_group:
             await self.kill(unit)
             raise UnitFailed(_why_not_active(unit, status))
+        if not form.needs_stop and _has_left(status):
+            await self.stop(unit)  # systemd knows the main process, and ends it
+            raise UnitMissing(
+                f"the program of {unit} has left the control group of the unit, probably through su; "
+                "set User= in the unit instead"
+            )
         self._watches[unit] = asyncio.create_task(self._watch(unit, status, on_end), name=f"watch {unit}")
 
     @override
@@ -83,10 +108,12 @@ class HostedUnits(Units):
         self._stop_watching(unit)
         if not systemd.is_running():
             return
-        try:
-            await systemd.stop_unit(unit)
-        except SystemdFailed as problem:
-            raise UnitFailed(f"systemd cannot stop {unit}: {problem}") from problem
+        if not stop_list_path(unit).exists():
+            members = self._members.get(unit) or (await self._examine(unit))[1].members
+            try:
+                await systemd.stop_units(*members)
+            except SystemdFailed as problem:
+                raise UnitFailed(f"systemd cannot stop {unit}: {problem}") from problem
         await self.kill(unit)  # settings such as KillMode=process leave processes
 
     @override
@@ -94,18 +121,31 @@ class HostedUnits(Units):
         self._stop_watching(unit)
         if not systemd.is_running():
             return
+        try:
+            await stop_completely(unit)
+        except SystemdFailed as problem:
+            raise UnitFailed(str(problem)) from problem
         forbid_start(unit)
         holding = self._held.get(unit)
         control_group = holding.control_group if holding is not None else (await self._status(unit)).control_group
         await systemd.kill_unit(control_group)
         if holding is not None:
-            del self._held[unit]
+            del self._held[unit], self._members[unit]
             await self._holdings.release(self._resource_id, holding)
 
     async def end_all(self) -> None:
-        """Kill every unit of the resource. Raises OSError."""
+        """End every unit of the resource. Raises OSError."""
         for unit in list(self._held):
-            await self.kill(unit)
+            try:
+                await self.kill(unit)
+            except UnitFailed as problem:
+                raise OSError(str(problem)) from problem
+
+    async def _examine(self, unit: str) -> tuple[UnitStatus, UnitForm]:
+        try:
+            return await systemd.examine(unit)
+        except SystemdFailed as problem:
+            raise UnitFailed(f"systemd does not report the state of {unit}: {problem}") from problem
 
     async def _status(self, unit: str) -> UnitStatus:
         try:
@@ -120,11 +160,17 @@ class HostedUnits(Units):
 
     async def _watch(self, unit: str, status: UnitStatus, on_end: Callable[[str], None]) -> None:
         """Wait until the unit does not run any more, and call `on_end` with the reason."""
-        while status.runs:
-            if status.detail == "exited":
-                return  # a one-time command whose unit stays active; only `is_alive` checks it
-            await _end_of_any([status.main_pid] if status.main_pid else systemd.processes_of(status.control_group))
-            status = await self._settled(unit, status)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(None) as clean_up:
+                while status.runs:
+                    if status.detail == "exited":
+                        return  # a one-time command whose unit stays active; only `is_alive` checks it
+                    if status.active != "deactivating" or status.has_job:
+                        clean_up.reschedule(None)
+                    elif clean_up.when() is None:
+                        clean_up.reschedule(asyncio.get_running_loop().time() + CLEAN_UP_LIMIT_S)
+                    await _end_of_any([status.main_pid] if status.main_pid else _processes_of(status))
+                    status = await self._settled(unit, status)
         on_end(f"{unit} has ended: {_ending(status)}")
 
     async def _settled(self, unit: str, before: UnitStatus) -> UnitStatus:
@@ -135,16 +181,27 @@ class HostedUnits(Units):
             await asyncio.sleep(min(SETTLING_CHECK_S * checks, SETTLING_S))
             with contextlib.suppress(UnitFailed):  # systemd is busy, or is being replaced by a newer one
                 status = await self._status(unit)
-                others_run = not before.main_pid and systemd.processes_of(status.control_group)
+                others_run = not before.main_pid and _processes_of(status)
                 if not status.runs or status.main_pid != before.main_pid or others_run:
                     return status
+
+
+def _processes_of(status: UnitStatus) -> list[int]:
+    return processes_in(control_group_folder(status.control_group))
+
+
+def _has_left(status: UnitStatus) -> bool:
+    """Return True if the main process of a unit runs in a login session, where no kill of the unit reaches it."""
+    try:
+        groups = Path(f"/proc/{status.main_pid}/cgroup").read_text()
+    except OSError:
+        return False
+    return "0::/user.slice/" in groups and not status.control_group.startswith("/user.slice/")
 
 
 def _why_not_active(unit: str, status: UnitStatus) -> str:
     if status.result != "success":
         return f"{unit} has failed at its start: {_ending(status)}; see journalctl -u {unit}"
-    if status.kind == "oneshot":
-        return f"{unit} has ended at once, because it only runs a command: set RemainAfterExit=yes in the unit"
     return f"systemd did not start {unit}, because a condition of the unit is not met: see systemctl status {unit}"
 
 

@@ -16,6 +16,7 @@ import msgspec
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
@@ -90,6 +91,7 @@ class GenericScript(SandboxedService):
     """A resource that consists of one service with its script."""
 
     manifest: ClassVar[Manifest] = MANIFEST
+    sees_machine = True
     _stopped = False
     """True if the last call was a `stop` that succeeded."""
 
@@ -161,8 +163,9 @@ class GenericScript(SandboxedService):
             environment=dict(entry.split("=", 1) for entry in settings.environment),
             user=settings.user,
         )
-        self.context.report_progress(f"calling {settings.script} {action}")
-        end = await self._sandbox.call(program, limit_ms=limit_ms)
+        doing = f"calling {settings.script} {action}"
+        self.context.report_progress(doing)
+        end = await wait_with_progress(self.context, doing, self._sandbox.call(program, limit_ms=limit_ms))
         if action != "status":
             for line in end.output.splitlines():
                 self.context.log(line)

@@ -26,10 +26,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import ClassVar, Final
 
-from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
-from quorate.model.resources.resource_type import Manifest, Objection, Timeouts
+from quorate.model.resources.agents import TYPE_PREFIX, agent_refusal
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
+from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.resources.limited_output import run_program
-from quorate.resources.ocf_metadata import ROOT, AgentMetadata, Parameter, agent_metadata, agent_path
+from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.ocf_metadata import ROOT, AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
 from quorate.sdk.overriding import override
@@ -39,13 +41,15 @@ from quorate.sdk.resource_type import (
     ResourceFailed,
 )
 
-TYPE_PREFIX: Final = "ocf:"
 RUNS: Final = frozenset({0, 8, 190, 191})
 DEGRADED: Final = frozenset({190, 191})
 PRIMARY: Final = frozenset({8, 191})
 DEPTH: Final = "monitor_depth"
 PROMOTE: Final = "promote"
-OWN_PROPERTIES: Final = frozenset({DEPTH, PROMOTE})
+LIMITS: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
+"""The property with the time limit of each action."""
+LONGEST_LIMIT_MS: Final = 86_400_000
+OWN_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *LIMITS.values()})
 """The properties that are no parameters of the agent."""
 PACEMAKER: Final = Path(__file__).with_name("pacemaker")
 """The folder with the programs that stand in for those of Pacemaker."""
@@ -54,6 +58,7 @@ COPIES: Final = ("clone_max", "clone_node_max", "master_max", "master_node_max",
 WITHOUT_PROMOTION: Final = frozenset({"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"})
 """The agents that run a single copy of their service without promotion, unless they replicate it."""
 NOT_RUNNING: Final = 7
+NOT_INSTALLED: Final = 5
 NOT_HERE: Final = frozenset({2, 3, 4, 5})
 NOWHERE: Final = 6
 VALIDATE: Final = "validate-all"
@@ -65,10 +70,14 @@ WITHOUT_CHECK: Final = frozenset({None, 3})
 REFUSES_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
 """The agents that refuse their own defaults with the exit code 2, although the service then starts."""
 
+REPLICATION: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
+"""The parameter with which each of these agents expects copies on other nodes."""
+
 MOST_REASONS: Final = 3
 """The largest number of reasons in a sentence. The first one often says the most, and the last one what follows."""
 MOST_LOGGED_LINES: Final = 30
 """How many lines of the output of a failed call are written to the log of the node."""
+_REASON: Final = "ocf-exit-reason:"
 _LOG_PREFIX: Final = re.compile(r"[A-Z][a-z]{2} [ 0-9]\d \d\d:\d\d:\d\d [A-Z]+: ")
 """The time and the severity at the beginning of a log line of an agent."""
 
@@ -93,14 +102,38 @@ class OcfAgent(SandboxedService):
     provider: ClassVar[str]
     agent: ClassVar[str]
     metadata: ClassVar[AgentMetadata]
+    sees_machine = True
     _degraded = False
     _changes_node = False
     """True if the agent may have changed more on the node than its processes, and has not undone it yet."""
+    _probed: CallEnd | None = None
+    """What `monitor` has answered to `probe`, until the next call of the agent."""
+    _refusal: int | None = None
+    """The exit code with which the agent has refused its last `start`, because of this node or its properties."""
+
+    @override
+    async def probe(self) -> str:
+        """Return what the agent says if it finds the service."""
+        end = await self._probe()
+        return "its agent finds it there" if end.exit_code in RUNS else ""
+
+    @override
+    async def end_found(self) -> None:
+        """Call `stop`, unless the agent is sure that nothing runs."""
+        if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
+            require("stop", await self._call("stop"))
+
+    async def _probe(self) -> CallEnd:
+        if self._sandbox is None:
+            await self._open_sandbox()
+        self._probed = self._probed or await self._call("monitor", is_probe=True)
+        return self._probed
 
     @override
     async def online(self) -> None:
         """Start the service, and promote it if it must be the primary copy."""
-        await self.terminate()
+        if self._probed is None:
+            await self.terminate()
         monitor = await self._start()
         if self._promotes and monitor.exit_code in RUNS - PRIMARY:
             require("promote", await self._call("promote"))
@@ -113,12 +146,15 @@ class OcfAgent(SandboxedService):
 
         After a crash, files may still say that the service runs. Then call `stop` first.
         """
-        await self._open_sandbox()
-        probe = await self._call("monitor", is_probe=True)
+        probe = await self._probe()
+        if probe.exit_code == NOT_INSTALLED:  # `stop` would fail in the same way, and keep the group here
+            raise CannotComeOnlineHere(failure_text("monitor", probe))
         if probe.exit_code != NOT_RUNNING:  # `stop` can take seconds, so avoid it in a takeover
             await self._call("stop")
-        self._changes_node = self.manifest.changes_more
-        require("start", await self._call("start"))
+        self._changes_node, self._refusal = self.manifest.changes_more, None
+        start = await self._call("start")
+        self._refusal = start.exit_code if start.exit_code in NOT_HERE | {NOWHERE} else None
+        require("start", start)
         assert self._sandbox is not None
         self._left_processes = self._sandbox.running
         return await self._call("monitor")
@@ -140,11 +176,15 @@ class OcfAgent(SandboxedService):
     @override
     async def terminate(self) -> None:
         """Kill all processes. An agent that has also changed the node, for example its addresses, must undo that."""
+        self._probed = None
         await super().terminate()
         if self._changes_node:
             await self._open_sandbox()
             try:
-                require("stop", await self._call("stop"))
+                stop = await self._call("stop")
+                # Agents check the node and their properties before every action. This one has not got any further.
+                if self._refusal is None or stop.exit_code != self._refusal:
+                    require("stop", stop)
                 self._changes_node = False
             finally:
                 await super().terminate()
@@ -185,16 +225,30 @@ class OcfAgent(SandboxedService):
         return True
 
     async def _call(self, action: str, depth: int = 0, *, is_probe: bool = False) -> CallEnd:
+        self._probed, doing = None, f"calling {self.manifest.name} {action}"
         if action != "monitor":
-            self.context.report_progress(f"calling {self.manifest.name} {action}")
+            self.context.report_progress(doing)
         environment = await self._environment(action, depth, is_probe=is_probe)
         words = (str(agent_path(self.provider, self.agent)), action)
-        end = await self._run(words, environment, self.metadata.limit_ms(action))
+        limit_ms = self._limit_ms(action, self.context.properties)
+        end = await wait_with_progress(self.context, doing, self._run(words, environment, limit_ms))
         if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The reason of a failure has only the last lines, but the cause is often in an earlier one.
             for line in [line for line in end.output.splitlines() if line.strip()][-MOST_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
+        if end.exit_code is None and end.signal is None:
+            limit = f"{LIMITS[action]}={limit_ms}" if action in LIMITS else f"{limit_ms} ms"
+            return CallEnd(exit_code=None, output=f"{end.output}\n{_REASON}the limit is {limit}")
         return end
+
+    @classmethod
+    def _limit_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
+        """Return the time limit of an action. A promotion may take as long as a start, and a demotion as a stop."""
+        like = {"promote": "start", "demote": "stop"}.get(action, action)
+        given = values.get(LIMITS.get(like, ""))
+        if not isinstance(given, int):
+            return cls.metadata.limit_ms(action)
+        return given if like == action else max(given, cls.metadata.limit_ms(action))
 
     async def _run(self, words: tuple[str, ...], environment: dict[str, str], limit_ms: int) -> CallEnd:
         """Run the agent, or a program that stands in for one of Pacemaker."""
@@ -225,7 +279,7 @@ class OcfAgent(SandboxedService):
         copies = {f"CRM_meta_{name}": "1" for name in COPIES} | {"CRM_meta_promotable": "true"}
         parameters = {
             **{name: str(value) for name, value in values.items() if value not in (None, "")},
-            "CRM_meta_timeout": str(cls.metadata.limit_ms(action)),
+            "CRM_meta_timeout": str(cls._limit_ms(action, values)),
             # Agents know by this value if the service should run already.
             "CRM_meta_interval": "10000" if action == "monitor" and not is_probe else "0",
             "crm_feature_set": "3.15.0",
@@ -251,6 +305,10 @@ class OcfAgent(SandboxedService):
 
         For example, the service may not be installed here. Then the agent cannot know if another node has it.
         """
+        parameter = REPLICATION.get(f"{cls.provider}:{cls.agent}", "")
+        if values.get(parameter) not in (None, "", "none"):
+            reason = f"with {parameter}, the agent needs copies on several nodes, and Quorate would run one copy"
+            return Objection(reason=reason, everywhere=True)
         if VALIDATE not in cls.metadata.actions:
             return None
         command = (str(agent_path(cls.provider, cls.agent)), VALIDATE)
@@ -280,7 +338,7 @@ def require(action: str, end: CallEnd) -> None:
 def failure_text(action: str, end: CallEnd) -> str:
     """Return a sentence about a call that failed, with the reasons that the agent has given."""
     lines = [_LOG_PREFIX.sub("", line.strip()) for line in end.output.splitlines() if line.strip()]
-    reasons = [line.removeprefix("ocf-exit-reason:") for line in lines if line.startswith("ocf-exit-reason:")]
+    reasons = [line.removeprefix(_REASON) for line in lines if line.startswith(_REASON)]
     words = "; ".join(dict.fromkeys(reasons[-MOST_REASONS:] or lines[-1:]))
     return f"the agent {end.words} when it was called with {action}" + (f": {words}" if words else "")
 
@@ -288,28 +346,42 @@ def failure_text(action: str, end: CallEnd) -> str:
 def agent_type(type_name: str) -> type[OcfAgent]:
     """Return the resource type for a name such as `ocf:heartbeat:nginx`. Raises AgentUnusable."""
     provider, _, name = type_name.removeprefix(TYPE_PREFIX).partition(":")
+    if refusal := agent_refusal(name) or agent_refusal(name, agent_metadata(provider, name).actions):
+        raise AgentUnusable(f"the agent {name} {refusal}")
     return _make_type(provider, name, agent_metadata(provider, name))
 
 
 @functools.lru_cache(maxsize=512)
 def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAgent]:
-    longest_ms = max(metadata.limit_ms(action) for action in ("start", "stop"))
     manifest = Manifest(
         name=f"{TYPE_PREFIX}{provider}:{name}",
         display_name=f"OCF agent {name}",
         description=metadata.words,
         properties=(
             *map(_property, metadata.parameters),
+            *(_limit_property(action, metadata.limit_ms(action)) for action in LIMITS),
             *_depth_property(metadata.depths),
             *_promote_property(metadata.actions, f"{provider}:{name}" not in WITHOUT_PROMOTION),
         ),
-        # A call reports progress only at its beginning, so a pending resource may be silent for the whole call.
-        timeouts=Timeouts(pending_timeout_ms=longest_ms + 10_000, deadlock_timeout_ms=max(300_000, 2 * longest_ms)),
         handle_kinds=("process",) if f"{provider}:{name}" in ONLY_PROCESSES else ("process", "unknown"),
         separate_monitor=False,
     )
     return type(
         "OcfAgent", (OcfAgent,), {"manifest": manifest, "provider": provider, "agent": name, "metadata": metadata}
+    )
+
+
+def _limit_property(action: str, proposed_ms: int) -> PropertyDefinition:
+    """Return the property for the time limit of an action. Its default is what the agent proposes."""
+    return PropertyDefinition(
+        name=LIMITS[action],
+        kind=PropertyKind.INTEGER,
+        unit="ms",
+        default=min(max(proposed_ms, 100), LONGEST_LIMIT_MS),
+        minimum=100,
+        maximum=LONGEST_LIMIT_MS,
+        takes_effect=TakesEffect.AT_ONCE,
+        words=f"longest time for a call of the agent with `{action}`; after it, the call has failed",
     )
 
 

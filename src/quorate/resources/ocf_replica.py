@@ -82,6 +82,11 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._followed = Followed()
         self._watch: asyncio.Task[None] | None = None
 
+    @override
+    async def probe(self) -> str:
+        """Return "". The replica that runs here is the one that becomes primary."""
+        return ""
+
     # ---------------------------------------------------------------- standby
 
     @override

@@ -6,6 +6,8 @@ service can outlive the resource.
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
@@ -14,13 +16,15 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceType
 class SandboxedService(ResourceType):
     """A resource whose processes are all in one sandbox."""
 
+    sees_machine: ClassVar[bool] = False
+    """True if the programs must see the processes of the machine, and write pid files that others can use."""
     _sandbox: Sandbox | None = None
     _left_processes = False
     """True if `start` has left processes behind. Some services consist only of settings of the kernel."""
 
     async def _open_sandbox(self) -> None:
         try:
-            self._sandbox = await self.context.processes.open_sandbox(self._on_empty)
+            self._sandbox = await self.context.processes.open_sandbox(self._on_empty, sees_machine=self.sees_machine)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 

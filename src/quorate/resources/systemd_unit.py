@@ -19,6 +19,16 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, Reso
 from quorate.sdk.units import UnitFailed, UnitMissing
 
 _NAME: Final = re.compile(r"[A-Za-z0-9:_.\\@-]{1,200}")
+_OTHER_KINDS: Final = {
+    "socket": "use the type systemd:{}, whose sockets start and stop with it",
+    "path": "use the type systemd:{}, whose paths start and stop with it",
+    "timer": "use the type scheduled_job",
+    "mount": "use the type file_system",
+    "automount": "use the type file_system",
+    "target": "use one resource for each of its services (systemctl list-dependencies {}.target)",
+    **dict.fromkeys(("device", "scope", "slice", "swap"), "use the service that needs it"),
+}
+"""What to use instead of a unit that is no service, by the ending of its name."""
 
 
 class SystemdUnit(ResourceType):
@@ -28,10 +38,16 @@ class SystemdUnit(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has the unit."""
-        missing = await self.context.units.missing(self.unit)
-        words = f"the systemd unit {self.unit} exists"
-        return (NodeCheck(code="unit_exists", words=words, passed=not missing, property="type"),)
+        """Check if this node has the unit, and can run it."""
+        missing, name = await self.context.units.missing(self.unit), f"the systemd unit {self.unit}"
+        exists = NodeCheck(code="unit_exists", words=f"{name} exists", passed=not missing, property="type")
+        if missing:
+            return (exists,)
+        why = await self.context.units.unusable(self.unit)
+        reason = why and f"it {why}"
+        return exists, NodeCheck(
+            code="unit_usable", words=f"{name} can be used", passed=not why, reason=reason, property="type"
+        )
 
     @override
     async def probe(self) -> str:
@@ -89,8 +105,15 @@ class SystemdUnit(ResourceType):
 def unit_type(type_name: str) -> type[SystemdUnit]:
     """Return the resource type for a name such as `systemd:nginx`. Raises ValueError if the name has a wrong form."""
     name = type_name.removeprefix(TYPE_PREFIX).removesuffix(SUFFIX)
-    if not _NAME.fullmatch(name) or name.endswith("@"):
+    if name.endswith("@"):
+        raise ValueError(f"{name}{SUFFIX} is a template; name one instance of it: {TYPE_PREFIX}{name}NAME")
+    if not _NAME.fullmatch(name):
         raise ValueError(f"{type_name} does not name a systemd service")
+    stem, _, kind = name.rpartition(".")
+    if stem and kind in _OTHER_KINDS:
+        raise ValueError(
+            f"{name} is a {kind} unit, and only services can be resources; {_OTHER_KINDS[kind].format(stem)}"
+        )
     if is_needed_by_machine(name):
         raise ValueError(f"{name}{SUFFIX} must run on every node, but a resource runs on one node only")
     manifest = Manifest(

@@ -160,7 +160,7 @@ class CallEnd:
 class Sandbox(Protocol):
     """A place for programs that work together, such as a daemon and the script that starts and stops it.
 
-    The programs see one another, and no other process of the node. All processes end with the sandbox.
+    The programs see one another. All processes end with the sandbox.
     """
 
     @property
@@ -213,8 +213,11 @@ class Processes(Protocol):
         """
         ...
 
-    async def open_sandbox(self, on_empty: Callable[[], None]) -> Sandbox:
+    async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
         """Register a new sandbox with the sentinel, and return it.
+
+        Its programs see no other process of the node, and have process ids of their own. With `sees_machine`, they see
+        all processes and write true pid files, but cannot have limits. This needs a node that systemd has started.
 
         `on_empty` is called in the event loop each time when the last process in the sandbox has ended. Raise
         CannotStart or HoldRefused.

@@ -168,7 +168,7 @@ class MemoryProcesses(Processes):
         self.sandboxes: list[MemorySandbox] = []
 
     @override
-    async def open_sandbox(self, on_empty: Callable[[], None]) -> Sandbox:
+    async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
         if not self._world.grants_holdings:
             raise HoldRefused("the world grants no holdings")
         self.sandboxes.append(MemorySandbox(self._world, self.started, on_empty))
@@ -263,6 +263,10 @@ class MemoryUnits(Units):
     @override
     async def missing(self, unit: str) -> str:
         return f"this node has no systemd unit {unit}" if unit in self._world.missing_units else ""
+
+    @override
+    async def unusable(self, unit: str) -> str:
+        return ""
 
     @override
     async def running(self, unit: str) -> bool:

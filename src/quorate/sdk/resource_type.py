@@ -175,7 +175,7 @@ class Context(Protocol):
         ...
 
     def report_progress(self, detail: str = "") -> None:
-        """Report progress of a pending `online` or `offline`. Each report restarts the pending timeout."""
+        """Report progress of a long call. Each report restarts the pending timeout and the deadlock timeout."""
         ...
 
     def report_failure(self, kind: Failure, detail: str) -> None:

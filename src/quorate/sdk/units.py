@@ -17,14 +17,18 @@ class UnitFailed(FacilityError):
 
 
 class UnitMissing(FacilityError):
-    """Raised if this node has no such unit, or no systemd."""
+    """Raised if this node has no such unit, cannot use it, or has no systemd."""
 
 
 class Units(Protocol):
     """Runs the systemd units of one resource."""
 
     async def missing(self, unit: str) -> str:
-        """Return why this node cannot run the unit, or an empty text if it has the unit."""
+        """Return why this node does not have the unit, or an empty text if it has the unit."""
+        ...
+
+    async def unusable(self, unit: str) -> str:
+        """Return why this node cannot run a unit that it has, as the end of a sentence about the unit. Otherwise ""."""
         ...
 
     async def running(self, unit: str) -> bool:
@@ -44,5 +48,8 @@ class Units(Protocol):
         ...
 
     async def kill(self, unit: str) -> None:
-        """Kill all processes of the unit at once. Return when none is left."""
+        """Kill all processes of the unit at once. Return when none is left.
+
+        If that would not end the unit, stop it in its normal way. Raise UnitFailed.
+        """
         ...

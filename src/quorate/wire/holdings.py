@@ -33,6 +33,13 @@ class ProcessHolding:
 
 
 @dataclass(frozen=True, slots=True)
+class ControlGroupHolding:
+    """A machine sandbox of a resource, which the sentinel can end through the folder of its control group."""
+
+    folder: str
+
+
+@dataclass(frozen=True, slots=True)
 class AddressHolding:
     """An IP address of a resource on a network interface, which the sentinel can delete."""
 
@@ -74,7 +81,15 @@ class OtherHolding:
     resource: str
 
 
-Holding = ProcessHolding | AddressHolding | UnitHolding | FileSystemHolding | NetworkFileSystemHolding | OtherHolding
+Holding = (
+    ProcessHolding
+    | ControlGroupHolding
+    | AddressHolding
+    | UnitHolding
+    | FileSystemHolding
+    | NetworkFileSystemHolding
+    | OtherHolding
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +136,8 @@ def holding_to_json(holding: Holding) -> dict[str, object]:
     match holding:
         case ProcessHolding():
             return {"kind": "process", **asdict(holding)}
+        case ControlGroupHolding():
+            return {"kind": "control_group", **asdict(holding)}
         case AddressHolding():
             return {"kind": "address", **asdict(holding)}
         case UnitHolding():
@@ -145,6 +162,8 @@ def holding_from_json(value: object) -> Holding:
             "prefix_length": int(prefix_length),
         }:
             return AddressHolding(index, address, prefix_length)
+        case {"kind": "control_group", "folder": str(folder)}:
+            return ControlGroupHolding(folder)
         case {"kind": "unit", "unit": str(unit), "control_group": str(control_group)}:
             return UnitHolding(unit, control_group)
         case {"kind": "file_system", "device": str(device), "number": int(number)}:

@@ -226,6 +226,20 @@ class Control(_Message, frozen=True, tag="control"):
     body: Json = None
 
 
+class Search(_Message, frozen=True, tag="search"):
+    """Asks the OCF agent of a resource that is offline here if something of it runs anyway (decision 0208).
+
+    The body of the `ControlAnswer` says what runs afterwards. It is None if the host cannot ask the agent now.
+    """
+
+    request_id: int
+    resource_id: str
+    spec: Open | None
+    """None if the resource was deleted."""
+    may_stop: bool
+    """True if the host may stop what the cluster has started here earlier."""
+
+
 class Prepare(_Message, frozen=True, tag="prepare"):
     """Tells the resource host that a resource may soon come online on this node, so that its start can be quicker."""
 
@@ -246,7 +260,9 @@ class RequestAnswer(_Message, frozen=True, tag="request_answer"):
     answer: ProgramAnswer | None
 
 
-Command = Open | Online | ReplicaStep | Offline | Terminate | Close | Control | Prepare | Inventory | RequestAnswer
+Command = (
+    Open | Online | ReplicaStep | Offline | Terminate | Close | Control | Search | Prepare | Inventory | RequestAnswer
+)
 
 
 class State(_Message, frozen=True, tag="state"):

@@ -11,6 +11,7 @@ from quorate.resource_host.calls import CallTable
 from quorate.resource_host.context import ResourceHost
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.instance import Instance
+from quorate.resource_host.start_notes import StartNotes
 from quorate.sdk.memory import (
     MemoryAddresses,
     MemoryMounts,
@@ -35,6 +36,7 @@ class QuietHost(ResourceHost):
         self.reports: list[State] = []
         self.replicas: list[ReplicaReport] = []
         self.replica_folder = Path("/nowhere")
+        self.start_notes = StartNotes(Path("/nowhere"), Path("/nowhere"), "quiet")
         self.logged: list[tuple[str, str]] = []
         self.moved = asyncio.Event()
 

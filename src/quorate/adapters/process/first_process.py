@@ -21,7 +21,7 @@ import signal
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import guard_process, kernel
 
 PERL: Final = "/usr/bin/perl"
 READY: Final = "ready"
@@ -46,8 +46,10 @@ def namespaces() -> int:
     return kernel.CLONE_NEWPID | (0 if os.geteuid() == 0 else kernel.CLONE_NEWUSER)
 
 
-def make_first_process(kinds: int, wake: int, status: int) -> None:
+def make_first_process(kinds: int, control_group: str, wake: int, status: int) -> None:
     """Fork the first process of a new sandbox with namespaces of these kinds.
+
+    With the folder of a `control_group`, the process is the guard of a machine sandbox (`guard_process`).
 
     `wake` becomes the standard input of the first process, and `status` its standard output. The first process writes
     these lines: its pid (0 if there is no such process), and then `ready`, or the reason why it could not start.
@@ -55,7 +57,7 @@ def make_first_process(kinds: int, wake: int, status: int) -> None:
     user, group = os.geteuid(), os.getegid()
     try:
         if kernel.fork_sibling(kinds) == 0:
-            _become_first_process(kinds, wake, status, user, group)
+            _become_first_process(kinds, control_group, wake, status, user, group)
     except OSError as problem:
         os.write(status, f"0\n{_explain(problem, user)}\n".encode())
 
@@ -70,16 +72,19 @@ def _explain(problem: OSError, user: int) -> str:
     )
 
 
-def _become_first_process(kinds: int, wake: int, status: int, user: int, group: int) -> NoReturn:
+def _become_first_process(kinds: int, control_group: str, wake: int, status: int, user: int, group: int) -> NoReturn:
     try:
         # /proc still belongs to the namespace of the host, and so names the process as the host sees it.
         os.write(status, f"{os.readlink('/proc/self')}\n".encode())  # noqa: PTH115 - fewer steps in this process
-        kernel.die_with_parent(signal.SIGKILL)
+        if not control_group:  # a guard must outlive the host
+            kernel.die_with_parent(signal.SIGKILL)
         if kinds & kernel.CLONE_NEWUSER:
             Path("/proc/self/setgroups").write_text("deny")
             Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
             Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
-        if kinds & kernel.CLONE_NEWNS:
+        if kinds & kernel.CLONE_NEWNS and control_group:
+            guard_process.hide_login_manager()
+        elif kinds & kernel.CLONE_NEWNS:
             kernel.mount("none", "/proc", "none", kernel.MS_PRIVATE)  # all other mounts still reach the node
             kernel.mount("proc", "/proc", "proc", kernel.MS_NOSUID | kernel.MS_NODEV | kernel.MS_NOEXEC)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
@@ -88,7 +93,8 @@ def _become_first_process(kinds: int, wake: int, status: int, user: int, group: 
         os.dup2(wake, 0)
         status = os.dup2(status, 1)
         os.closerange(3, os.sysconf("SC_OPEN_MAX"))
-        os.execve(PERL, [PERL, "-f", "-e", _CODE], {})  # noqa: S606 - no shell is needed
+        words = [guard_process.CODE, control_group] if control_group else [_CODE]
+        os.execve(PERL, [PERL, "-f", "-e", *words], {})  # noqa: S606 - no shell is needed
     except OSError as problem:
         os.write(status, f"{_explain(problem, user)}\n".encode())
     finally:

@@ -29,7 +29,7 @@ from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.first_process import make_first_process, namespaces
 from quorate.adapters.process.output import PERIOD_S, Output
-from quorate.adapters.process.program_start import Entrance, send_signals, start_program
+from quorate.adapters.process.program_start import Entrance, send_signals, start_program, start_program_on_machine
 from quorate.adapters.process.requests import (
     FILES_LIMIT,
     GROUP_VARIABLE,
@@ -42,6 +42,7 @@ from quorate.adapters.process.requests import (
     StartProgram,
     decode,
 )
+from quorate.files.control_groups import kill_processes_in
 from quorate.files.mounts import mounts_are_shared
 from quorate.wire.lease_page import LeaseReader, boot_time_s
 
@@ -91,6 +92,8 @@ class _Helper:
         self._entrance = Entrance(kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC))
         self._sandboxes: dict[int, int] = {}
         """The pid handles of the first processes of all sandboxes, by pid."""
+        self._control_groups: dict[int, Path] = {}
+        """The control groups of the machine sandboxes, by the pid handles of their guards."""
         self._outputs: dict[int, Output] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
         self._losses_reported_s = 0.0
@@ -121,6 +124,9 @@ class _Helper:
         left_s = self._lease.read().lease_until_s + self._end_limit_s - boot_time_s()
         if left_s > 0:
             return min(left_s, LEASE_CHECK_S)
+        for folder in self._control_groups.values():
+            with contextlib.suppress(OSError):
+                kill_processes_in(folder)
         for handle in self._sandboxes.values():
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(handle, signal.SIGKILL)
@@ -140,11 +146,16 @@ class _Helper:
             os.set_inheritable(descriptor, False)
         try:
             match request:
-                case OpenSandbox():
-                    make_first_process(self._entrance.kinds, *files)
-                case AdoptSandbox(sandbox):
-                    self._sandboxes[sandbox] = files.pop()
-                    self._poll.register(self._sandboxes[sandbox], select.EPOLLIN)
+                case OpenSandbox(control_group):
+                    kinds = self._entrance.kinds & kernel.CLONE_NEWNS if control_group else self._entrance.kinds
+                    make_first_process(kinds, control_group, *files)
+                case AdoptSandbox(sandbox, control_group):
+                    handle = self._sandboxes[sandbox] = files.pop()
+                    self._poll.register(handle, select.EPOLLIN)
+                    if control_group:
+                        self._control_groups[handle] = Path(control_group)
+                case StartProgram(sandbox) if self._sandboxes[sandbox] in self._control_groups:
+                    start_program_on_machine(request, self._entrance, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox):
                     start_program(request, self._entrance, self._sandboxes[sandbox], *files)
                 case SendSignals(sandbox):
@@ -186,4 +197,7 @@ class _Helper:
         """Forget a sandbox whose first process has ended."""
         self._poll.unregister(handle)
         os.close(handle)
+        if (folder := self._control_groups.pop(handle, None)) is not None:
+            with contextlib.suppress(OSError):  # the host does this, too, unless it is stopped
+                kill_processes_in(folder)
         self._sandboxes = {pid: other for pid, other in self._sandboxes.items() if other != handle}

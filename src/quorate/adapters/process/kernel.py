@@ -9,6 +9,7 @@ import ctypes
 import errno
 import os
 import signal
+import time
 from collections.abc import Iterable
 from typing import Final
 
@@ -70,6 +71,15 @@ def forbid_new_privileges() -> None:
 def set_timer_slack(slack_us: int) -> None:
     """Let the kernel end each wait of this process and of its children up to so many microseconds late."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_TIMERSLACK, 1000 * slack_us, 0, 0, 0), "prctl")
+
+
+def timer(after_s: float) -> int:
+    """Return a descriptor that becomes readable after this time, which is more than 0 and less than a second."""
+    descriptor: int = _LIBRARY.timerfd_create(time.CLOCK_MONOTONIC, os.O_CLOEXEC)
+    _raise_on_error(descriptor, "timerfd_create")
+    once = (ctypes.c_long * 4)(0, 0, 0, round(after_s * 1e9))
+    _raise_on_error(_LIBRARY.timerfd_settime(descriptor, 0, once, None), "timerfd_settime")
+    return descriptor
 
 
 def forbid_capabilities(numbers: Iterable[int]) -> None:

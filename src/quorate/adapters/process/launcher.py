@@ -21,10 +21,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.process.machine_sandbox import open_machine_sandbox
 from quorate.adapters.process.pipes import PipeReader
 from quorate.adapters.process.process_helper import Helper
 from quorate.adapters.process.program_output import ProgramOutput
-from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, ReadOutput, StartProgram, encode
+from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.model.base import LocalValue
 
@@ -209,10 +210,13 @@ class Launcher:
 
     async def _open(self) -> Sandbox:
         async with self._opening:
-            sandbox = await open_sandbox(self._helper)
+            sandbox = await open_sandbox(self._helper, OpenSandbox(), Sandbox)
+        self._keep(sandbox)
+        return sandbox
+
+    def _keep(self, sandbox: Sandbox) -> None:
         self._sandboxes.add(sandbox)
         sandbox.ended.add_done_callback(lambda _: self._sandboxes.discard(sandbox))
-        return sandbox
 
     async def _spare_or_new(self) -> Sandbox:
         """Return a spare sandbox, or make a new one. Raises LaunchFailed."""
@@ -228,14 +232,17 @@ class Launcher:
     async def open_sandbox(self, register: Registration) -> Sandbox:
         """Make a sandbox in which no program runs. Raises LaunchFailed, and the errors that `register` raises."""
         sandbox = await self._spare_or_new()
-        try:
-            await register(sandbox.pid, sandbox.start_time_ticks)
-        except BaseException:
-            sandbox.kill()
-            await asyncio.shield(sandbox.ended)
-            raise
-        sandbox.adopt()
-        return sandbox
+        return await _registered(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
+
+    async def open_machine_sandbox(self, parent: Path, register: Callable[[Path], Awaitable[None]]) -> Sandbox:
+        """Make a sandbox whose programs see the machine, in a new control group below `parent`.
+
+        `register` gets this control group. Raises LaunchFailed, and the errors that `register` raises.
+        """
+        async with self._opening:
+            sandbox = await open_machine_sandbox(self._helper, parent)
+        self._keep(sandbox)
+        return await _registered(sandbox, register(sandbox.folder))
 
     async def launch(
         self, launch: Launch, register: Registration, on_line: Callable[[str], None] = lambda _: None
@@ -313,6 +320,18 @@ class Launcher:
         self._outputs[folder].discard(output)
         if folder and not self._outputs[folder] and folder in self._log_helpers:
             self._log_helpers.pop(folder).close()
+
+
+async def _registered(sandbox: Sandbox, registration: Awaitable[None]) -> Sandbox:
+    """Return the sandbox when it is ready for programs. End it if its registration fails."""
+    try:
+        await registration
+    except BaseException:
+        sandbox.kill()
+        await asyncio.shield(sandbox.ended)
+        raise
+    sandbox.adopt()
+    return sandbox
 
 
 def _kill_spare(spare: asyncio.Task[Sandbox]) -> None:

@@ -102,6 +102,38 @@ def start_program(
     )
 
 
+def start_program_on_machine(
+    request: StartProgram, entrance: Entrance, guard: int, status: int, report: int, output: int
+) -> None:
+    """Start a program in the machine sandbox whose guard has the pid handle `guard`. Raises OSError.
+
+    The parent of the program stays outside of the sandbox, and writes the pid and the exit status to `status`.
+    `report` is used as by `start_program`.
+    """
+
+    def fork_and_wait() -> None:
+        if entrance.kinds & kernel.CLONE_NEWNS:
+            kernel.enter_namespace(guard, kernel.CLONE_NEWNS)
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        pid = os.fork()
+        if pid == 0:
+            _become(request, None, report, output)
+        _close_all_but(status)
+        with contextlib.suppress(OSError):  # the sandbox has ended, so nobody reads the status
+            os.write(status, f"{pid} {os.waitpid(pid, 0)[1]}\n".encode())
+
+    if os.fork() == 0:
+        _finish(fork_and_wait, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
+
+
+def _close_all_but(*kept: int) -> None:
+    """Close all descriptors except 0, 1, 2 and these."""
+    first = 3
+    for descriptor in (*sorted(kept), os.sysconf("SC_OPEN_MAX")):
+        os.closerange(first, descriptor)
+        first = descriptor + 1
+
+
 def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -> None:
     """Send signals to processes in the sandbox whose first process has this pid handle. Raises OSError."""
 
@@ -112,7 +144,7 @@ def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -
     entrance.act_inside(first_process, kill)
 
 
-def _become(request: StartProgram, wake: int, report: int, output: int) -> NoReturn:
+def _become(request: StartProgram, wake: int | None, report: int, output: int) -> NoReturn:
     """Turn this process into the program that was requested. If a step fails, report the step and the reason."""
     step = ""
 
@@ -130,10 +162,7 @@ def _become(request: StartProgram, wake: int, report: int, output: int) -> NoRet
         os.dup2(nothing, 0)
         os.dup2(output, 1)
         os.dup2(output, 2)
-        first, last = sorted((wake, report))  # the program must inherit no descriptors except 0, 1 and 2
-        os.closerange(3, first)
-        os.closerange(first + 1, last)
-        os.closerange(last + 1, os.sysconf("SC_OPEN_MAX"))
+        _close_all_but(report, *([] if wake is None else [wake]))  # these two are closed when the program is executed
         environment = dict(request.environment)
         # The out-of-memory killer of the kernel must not kill the sentinel and its children, but it may kill programs.
         with contextlib.suppress(OSError):
@@ -164,8 +193,10 @@ def _become(request: StartProgram, wake: int, report: int, output: int) -> NoRet
         os._exit(127)
 
 
-def _wake_first_process(wake: int) -> None:
+def _wake_first_process(wake: int | None) -> None:
     """Tell the first process to wait for this process, as soon as this process is its child."""
+    if wake is None:
+        return  # a machine sandbox has no first process
     while os.getppid() != 1:  # the parent has nothing more to do, and normally ended long ago
         os.sched_yield()
     os.write(wake, b"+")

@@ -25,12 +25,17 @@ GROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
 class OpenSandbox:
     """Make the first process of a new sandbox. Files: its standard input and its standard output."""
 
+    control_group: str = ""
+    """The folder of the control group of a machine sandbox. The new process is then its guard."""
+
 
 @dataclass(frozen=True, slots=True)
 class AdoptSandbox:
     """Watch a sandbox from now on, and accept requests for it. File: the pid handle of its first process."""
 
     sandbox: int
+    control_group: str = ""
+    """The folder of the control group of a machine sandbox."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +43,7 @@ class StartProgram:
     """Start a program in a sandbox.
 
     Files: the standard input of the first process, the pipe for the report about the start, and the output of the
-    program.
+    program. In a machine sandbox, the first file is the pipe for the exit status of the program.
     """
 
     sandbox: int

@@ -12,7 +12,7 @@ import os
 import signal
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final
+from typing import Final, TypeVar
 
 from quorate.adapters.process.first_process import EMPTY, READY
 from quorate.adapters.process.pipes import Lines, PipeReader, read_until
@@ -180,10 +180,13 @@ class Sandbox:
             self._end()
 
 
-async def open_sandbox(helper: Helper) -> Sandbox:
-    """Make the first process of a new sandbox. Raises LaunchFailed."""
+S = TypeVar("S", bound=Sandbox)
+
+
+async def open_sandbox(helper: Helper, request: OpenSandbox, make: Callable[[Helper, int, int, int], S]) -> S:
+    """Make the first process of a new sandbox. `make` is the class of the sandbox. Raises LaunchFailed."""
     # The first process may exist when the caller gives up. So the start goes on, and then the process is killed.
-    opening = asyncio.ensure_future(_open(helper))
+    opening = asyncio.ensure_future(_open(helper, request, make))
     try:
         return await asyncio.shield(opening)
     except asyncio.CancelledError:
@@ -191,15 +194,15 @@ async def open_sandbox(helper: Helper) -> Sandbox:
         raise
 
 
-async def _open(helper: Helper) -> Sandbox:
+async def _open(helper: Helper, request: OpenSandbox, make: Callable[[Helper, int, int, int], S]) -> S:
     while True:
         wake_end, wake = os.pipe()
         status, status_end = os.pipe()
-        helper.send(OpenSandbox(), (wake_end, status_end))
+        helper.send(request, (wake_end, status_end))
         said = (await read_until(status, f"{READY}\n".encode())).decode(errors="replace")
         pid, _, result = said.partition("\n")
         if result == f"{READY}\n":
-            return Sandbox(helper, int(pid), wake, status)
+            return make(helper, int(pid), wake, status)
         os.close(wake)
         os.close(status)
         if int(pid or 0):

@@ -223,9 +223,12 @@ def cleanup(session: Session, force: bool) -> None:
       quorate node cleanup --force
     """
     from quorate.node.config.paths import FilePaths
-    from quorate.node.setup.local_status import clean_up
+    from quorate.node.setup.local_status import blocked_unit_warnings, clean_up
 
     kept = clean_up(FilePaths.from_environment(), force=force)
+    warnings = blocked_unit_warnings(FilePaths.from_environment())
     if session.as_json:
-        return session.print_json({"changed": kept is not None, "kept": str(kept or "")})
+        return session.print_json({"changed": kept is not None, "kept": str(kept or ""), "warnings": warnings})
     say(f"this machine no longer belongs to a cluster; its former files are in {kept}" if kept else "no change needed")
+    for problem in warnings:
+        print_problem(problem)

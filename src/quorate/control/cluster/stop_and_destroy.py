@@ -10,6 +10,7 @@ from __future__ import annotations
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.wait import Condition
+from quorate.control.nodes.evict import blocked_unit_warnings
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -66,7 +67,10 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
         guards=(guard(keys.SPEC_CLUSTER, known), *guards),
         writes=(put(keys.SPEC_CLUSTER, destroyed), *writes),
         answer=ChangeResult(
-            id=cluster.id, name=cluster.name, operation=change_context.id, warnings=_unreached_warnings(view)
+            id=cluster.id,
+            name=cluster.name,
+            operation=change_context.id,
+            warnings=(*_unreached_warnings(view), *blocked_unit_warnings(view, "the machines")),
         ),
     )
     return audited(change, change_context, "destroy", "cluster")

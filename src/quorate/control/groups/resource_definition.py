@@ -71,6 +71,8 @@ def objections_of_type(
         return []
     if not found.everywhere:
         return [warning("type_misses_something", where=place, type=manifest.name, reason=found.reason)]
+    if unit := unit_of(manifest.name):
+        return [error("unit_refused", where="type", unit=unit, reason=found.reason)]
     override = "--ignore-agent"
     return [error("type_refuses_values", where=place, override=override, type=manifest.name, reason=found.reason)]
 

@@ -17,11 +17,13 @@ from quorate.core.membership.eviction_steps import bound_resources, stuck_groups
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
+from quorate.core.unit_control import units_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import Eviction, NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
+from quorate.model.shown_text import listed
 from quorate.schema.nodes import EvictRequest
 
 
@@ -47,6 +49,7 @@ def evict_node(
     if view.cluster_certificate is not None and view.cluster_certificate.record.from_site:
         problems.append(warning("site_certificate_known", where="certificate"))
     problems += interruption_by_new_keys(view, without=node.node)
+    problems += blocked_unit_warnings(view, node.name)
     eviction = Eviction(
         id=known.id if known is not None else change_context.audit_id,
         author=change_context.author,
@@ -65,6 +68,12 @@ def evict_node(
         warnings=tuple(problems),
         guards=(guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),),
     )
+
+
+def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
+    """Return a warning if the cluster has systemd units, because they stay blocked on the machines that leave it."""
+    units = sorted(units_of(known.record for known in view.resources.values()))
+    return [warning("units_stay_blocked", where="node", machines=machines, units=listed(units))] if units else []
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:

@@ -11,9 +11,12 @@ from quorate.control.execution.read_context import ReadContext, utc_text
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.available_proof import lacks_secrets, nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof, required_level
+from quorate.core.leftovers import found_elsewhere
 from quorate.core.membership.expulsion_limit import allowance
 from quorate.core.reasons import node_name, node_title, proof_sentence
+from quorate.core.unit_control import need_of_stop
 from quorate.model.problems import Problem, error, warning
+from quorate.model.resources.units import unit_of
 from quorate.model.shown_text import counted
 
 
@@ -58,9 +61,28 @@ def proof_problems(view: ClusterView) -> list[Problem]:
             nodes, where = ", ".join(node_title(view, node) for node in nodes_without_proof), f"group.{name}"
             if required_level(view, group) == "watchdog":
                 found.append(warning("watchdog_missing", where=where, group=name, nodes=nodes))
+                found += [
+                    warning("unit_requires_proof", where=where, unit=unit_of(spec.type), reason=why)
+                    for spec in view.resources_of.get(group, {}).values()
+                    if (why := need_of_stop(view, spec))
+                ]
             else:
                 found.append(warning("fence_device_missing", where=where, group=name, nodes=nodes))
     return found
+
+
+def leftover_problems(view: ClusterView) -> list[Problem]:
+    """Return a warning for each resource that its agent finds on a node where it should not run."""
+    return [
+        warning(
+            "resource_found_elsewhere",
+            where=f"resource.{spec.name}",
+            resource=spec.name,
+            node=node_name(view, node),
+            found=words,
+        )
+        for spec, node, words in found_elsewhere(view)
+    ]
 
 
 def fence_problems(view: ClusterView) -> list[Problem]:

@@ -6,6 +6,7 @@ from quorate.control.execution.context import Context
 from quorate.control.groups.requirements import required_words
 from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import Effective, object_properties
+from quorate.core.fencing.required_proof import proof_for_resource
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Characteristic, Manifest
 from quorate.model.resources.workload import ResourceSpec
@@ -34,7 +35,7 @@ def resource_properties(context: Context) -> list[ObjectProperties]:
             "crypto_checkpoints": [point.path for point in spec.checkpoints if point.secret],
             "resource_specific_status": seen.detail,
             "status_information": sorted(seen.flags),
-            "required_proof": spec.required_proof,
+            "required_proof": proof_for_resource(view, spec),
             **(_declared(manifest) if manifest is not None else {}),
         }
         made.append(object_properties("resource", spec.name, spec, _of_type(spec, manifest), shown))

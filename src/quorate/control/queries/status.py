@@ -13,7 +13,13 @@ from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import rule_warnings
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
-from quorate.control.queries.blocked import expulsion_limit_problems, fence_problems, proof_problems, stop_problems
+from quorate.control.queries.blocked import (
+    expulsion_limit_problems,
+    fence_problems,
+    leftover_problems,
+    proof_problems,
+    stop_problems,
+)
 from quorate.control.queries.failures import failure_problems, outage_problems
 from quorate.control.queries.heartbeats import slowest_timings, view_heartbeat_intervals
 from quorate.control.queries.local_time import decision_time_at
@@ -121,6 +127,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     found += _quorum_problems(context)
     found += expulsion_limit_problems(context)
+    found += leftover_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility(view, node, view.authority.joins[node].record.software)
         if why:

@@ -11,9 +11,11 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.unit_control import need_of_stop
 from quorate.model.base import LocalValue
 from quorate.model.membership import Proof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
+from quorate.model.resources.workload import ResourceSpec
 
 STRENGTH: Final[dict[Proof, int]] = {
     "": 0,
@@ -43,10 +45,15 @@ def meets(proof: Proof, level: ProofLevel) -> bool:
     return STRENGTH[proof] >= PROOF_LEVELS.index(level)
 
 
+def proof_for_resource(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
+    """Return the proof that the type of a resource requires. Only the nodes know the form of a systemd unit."""
+    return "watchdog" if spec.required_proof == "lease" and need_of_stop(view, spec) else spec.required_proof
+
+
 def required_level(view: ClusterView, group: str) -> ProofLevel:
     """Return the strongest proof that the settings of a group or one of its resources require."""
     known = view.groups.get(group)
-    levels = [spec.required_proof for spec in view.resources_of.get(group, {}).values()]
+    levels = [proof_for_resource(view, spec) for spec in view.resources_of.get(group, {}).values()]
     return max([known.record.required_proof if known is not None else "lease", *levels], key=PROOF_LEVELS.index)
 
 

@@ -26,7 +26,14 @@ from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wa
 
 BY_OTHERS: Final = frozenset({"lacks_capacity", "anti_affinity", "companions_elsewhere"})
 """Reasons against a node that end when other groups move, although neither the group nor the node has changed."""
-BY_RULE: Final = BY_OTHERS | {"not_possible_owner", "type_missing", "unit_missing", "no_replica", "no_replica_to_read"}
+BY_RULE: Final = BY_OTHERS | {
+    "not_possible_owner",
+    "type_missing",
+    "unit_missing",
+    "unit_unusable",
+    "no_replica",
+    "no_replica_to_read",
+}
 """Reasons that forbid a node to own one group, although the node can take other groups."""
 
 

@@ -362,6 +362,12 @@ REASONS: Final[Messages] = {
         cause="A resource of the group runs this unit. Only nodes that have the unit can own the group.",
         remedy="install the service on this node, if the node should own the group",
     ),
+    "unit_unusable": Message(
+        "on {node!n}, {subject:UNIT} {detail:REASON}",
+        cause="A resource of the group runs this unit. The node has the unit, but it is masked there, or it has a form "
+        "that the cluster could not stop completely.",
+        remedy="correct the unit on this node, if the node should own the group",
+    ),
     "unit_not_controlled": Message(
         "{node!n} does not control the systemd unit {subject:UNIT} yet ({detail:STATE})",
         cause="The unit could run on two nodes if a machine starts it without the cluster. So a group with a unit "

@@ -247,6 +247,30 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the name of the unit, or install its service on the nodes that should run it. The resource "
         "types of this node: quorate type list systemd:",
     ),
+    "unit_refused": Message(
+        "{unit:UNIT} cannot be a resource: it {reason:REASON}",
+        cause="The cluster runs a unit only if it can start the unit and stop all of it. Otherwise the service could "
+        "run on two nodes.",
+        remedy="see which forms of units can be resources: docs/howto/services.md",
+    ),
+    "unit_stays_blocked": Message(
+        "this machine does not start {unit:UNIT}, because it was a resource of its former cluster",
+        cause="The service may still run in the cluster, or on another of its former nodes. If this machine started "
+        "the unit at boot, the service would run twice.",
+        remedy="if the unit should run here: sudo rm {file:FILE}; sudo systemctl daemon-reload",
+    ),
+    "units_stay_blocked": Message(
+        "{machines:MACHINES} will not start {units:UNITS} any more, not even by hand",
+        cause="A machine that leaves its cluster keeps the systemd units of the cluster blocked. Otherwise its next "
+        "boot would start a second copy of each service.",
+        remedy="to see how to lift the block, run on such a machine: quorate node state",
+    ),
+    "unit_usable_on_no_node": Message(
+        "{found:RESULT}",
+        cause="Each possible owner that has the systemd unit has a reason why it cannot run it. So the resource could "
+        "not start, and its group would stay offline.",
+        remedy="correct the unit on the nodes that should run it, and repeat this command",
+    ),
     "words_missing": Message(
         "property {property} has no description",
         cause="The manifest of a resource type is incomplete. Administrators would not know what the property does.",

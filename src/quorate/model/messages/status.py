@@ -277,6 +277,19 @@ PROBLEMS: Final[Messages] = {
         remedy="see why the resource failed: quorate resource show {resource!q}. Correct its configuration, then start "
         "the resource again: quorate resource online {resource!q}. Or move the group to another node",
     ),
+    "resource_found_elsewhere": Message(
+        "resource {resource} should not run on {node}, but {found:RESULT}",
+        cause="Each node asks the OCF agents if their services run there. The cluster stops only what it has started "
+        "itself, and nothing during maintenance. Somebody else may have started this copy, for example a systemd unit "
+        "at boot.",
+        remedy="stop the service on {node}, and disable its unit there; this warning ends within a minute",
+    ),
+    "unit_requires_proof": Message(
+        "{unit:UNIT} requires the proof 'watchdog', because it {reason:REASON}",
+        cause="To kill the processes of this unit does not end it. Only its stop commands do, and a node that has "
+        "failed may never run them.",
+        remedy="set up a watchdog or a fence device for each node: docs/howto/fencing.md",
+    ),
     "watchdog_missing": Message(
         "group {group} requires the proof 'watchdog', but no watchdog or fence device can give this proof "
         "for {nodes}. If such a node fails, an operator must confirm that the node is off",

@@ -12,3 +12,5 @@ class TypesFact(Value, frozen=True, kw_only=True):
     """The types that this node cannot use, each with the reason."""
     versions: dict[str, str] = {}
     """The version of the code of each other type that is not a part of Quorate."""
+    found: dict[str, str] = {}
+    """What OCF agents say about resources that run on this node although they should not, by the id of the resource."""

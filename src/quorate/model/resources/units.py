@@ -20,7 +20,7 @@ _NEEDED_BEGINNINGS: Final = ("systemd-", "user@", "user-runtime-dir@", "getty@",
 UnitState = Literal["missing", "controlled", "running", "uncontrolled"]
 """What a node reports about a unit.
 
-missing         this machine has no such unit
+missing         this machine has no such unit, or cannot use it
 controlled      the unit starts only if the cluster starts it, and does not run outside of the cluster
 running         the unit starts only if the cluster starts it, but still runs since somebody else started it
 uncontrolled    the node could not take control of the unit, so systemd or people may start it
@@ -33,6 +33,10 @@ class UnitsFact(Value, frozen=True, kw_only=True):
     node: int
     incarnation: str
     units: dict[str, UnitState] = {}
+    unusable: dict[str, str] = {}
+    """Why the node cannot use a unit that it has, as the end of a sentence about the unit. The unit is *missing*."""
+    needs_stop: dict[str, str] = {}
+    """Why it is not enough to kill the processes of a unit, in the same form. Its group requires a stronger proof."""
 
 
 def is_needed_by_machine(unit: str) -> bool:

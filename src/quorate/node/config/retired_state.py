@@ -11,7 +11,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from quorate.files.unit_permissions import release_all_units
+from quorate.files.unit_permissions import block_units
 from quorate.node.config.paths import FilePaths
 
 ARCHIVE_PREFIX: Final = "retired-"
@@ -20,10 +20,10 @@ ARCHIVE_PREFIX: Final = "retired-"
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     """Rename the state folder, and return its new path. Raises OSError.
 
-    People can then start the systemd units of the cluster's resources again.
+    The systemd units of the cluster's resources stay blocked, because the cluster may still run them.
     """
     if file_paths.is_machine:
-        release_all_units()
+        block_units()
     state = file_paths.state
     target = _free_path(state.parent, f"{state.name}.{ARCHIVE_PREFIX}{suffix}")
     try:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import fcntl
 import functools
 import json
 import os
@@ -24,12 +25,16 @@ from typing import Final
 
 from quorate.adapters.file_systems import end_file_system, end_network_file_system, forget_end
 from quorate.adapters.netlink import delete_address
+from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.files.unit_permissions import end_unit
+from quorate.files.control_groups import end_control_group
+from quorate.files.unit_permissions import end_unit, forbid_start, stop_list_path
 from quorate.node.hardening import log
+from quorate.programs import python_module
 from quorate.wire.holdings import (
     AddressHolding,
     BadHoldingMessage,
+    ControlGroupHolding,
     FileSystemHolding,
     Holding,
     NetworkFileSystemHolding,
@@ -162,6 +167,10 @@ def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
     return sorted(held, key=lambda holding: isinstance(holding, FileSystemHolding | NetworkFileSystemHolding))
 
 
+CONTROL_GROUP_CHECK_S: Final = 0.005
+"""Seconds between two attempts to remove a control group whose processes were killed."""
+UNIT_STOP_CHECK_S: Final = 0.1
+"""Seconds between two checks if a unit has stopped whose stop began earlier."""
 NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """Errors of pidfd_open for a process id that is unused, or that now belongs to a thread. For a thread, kernels differ.
 """
@@ -170,7 +179,7 @@ NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 def end_holding(holding: Holding) -> int:
     """Begin to end one holding: kill the process, delete the address, or shut the file system down.
 
-    Return -1 if the holding no longer exists. Otherwise return a pid handle. When it becomes readable, call this
+    Return -1 if the holding no longer exists. Otherwise return a handle. When it becomes readable, call this
     function again, because a file system may still be in use although the process that should end it has ended. Raises
     OSError if the holding may still exist and cannot be ended. After this error, the sentinel may not confirm that all
     processes and addresses have ended.
@@ -181,8 +190,10 @@ def end_holding(holding: Holding) -> int:
             return -1
         case ProcessHolding():
             return _end_process(holding)
+        case ControlGroupHolding():
+            return -1 if end_control_group(Path(holding.folder)) else kernel.timer(CONTROL_GROUP_CHECK_S)
         case UnitHolding():
-            return end_unit(holding.unit, holding.control_group)
+            return _end_unit(holding)
         case FileSystemHolding():
             return end_file_system(holding.device, holding.number)
         case NetworkFileSystemHolding():
@@ -190,6 +201,23 @@ def end_holding(holding: Holding) -> int:
         case OtherHolding():
             # Without the resource type, only a reboot ends it. This handle never reports an end.
             return os.pidfd_open(os.getpid())
+
+
+def _end_unit(holding: UnitHolding) -> int:
+    """Kill a unit. If it has a stop list, start a program that lets systemd stop it instead."""
+    try:
+        stop_list = stop_list_path(holding.unit).open("rb")
+    except FileNotFoundError:
+        return end_unit(holding.unit, holding.control_group)
+    forbid_start(holding.unit)
+    with stop_list:
+        try:
+            fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
+        except BlockingIOError:
+            return kernel.timer(UNIT_STOP_CHECK_S)
+        words = python_module("quorate.resource_host.unit_stop", holding.unit)
+        lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
+        return os.pidfd_open(os.posix_spawn(words[0], words, os.environ, file_actions=lock, setsigmask=()))
 
 
 def _end_process(holding: ProcessHolding) -> int:
@@ -218,8 +246,8 @@ def _end_process(holding: ProcessHolding) -> int:
 
 
 def close_handle(handle: int) -> None:
-    """Close a pid handle of `end_holding` whose process has ended."""
-    with contextlib.suppress(ChildProcessError):  # most of these processes are not children of the sentinel
+    """Close a handle of `end_holding` that has become readable."""
+    with contextlib.suppress(OSError):  # most handles do not belong to children of the sentinel
         os.waitid(os.P_PIDFD, handle, os.WEXITED | os.WNOHANG)
     os.close(handle)
 

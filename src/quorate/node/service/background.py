@@ -40,6 +40,7 @@ from quorate.node.tasks.evictions import EvictionTask
 from quorate.node.tasks.fencing import FencingTask
 from quorate.node.tasks.incidents import IncidentTask
 from quorate.node.tasks.installed_version import watch_installed_version
+from quorate.node.tasks.leftovers import LeftoverTask
 from quorate.node.tasks.local_copy import LocalCopyTask
 from quorate.node.tasks.networks import NetworkTask
 from quorate.node.tasks.peer_reachability import PeerReachabilityTask
@@ -76,7 +77,8 @@ class BackgroundTasks:
         self.evictions = EvictionTask(context)
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
-        self.types = TypeReportTask(context, lambda: api.types)
+        self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
+        self.leftovers: LeftoverTask = LeftoverTask(context, hosts, self.types.wake.repeat)
         self.fencing = FencingTask(context, api.agents, api.secret_keys)
         self.alerts = AlertTask(context, api.alert_sender, api.secret_keys, self._read_problems, api.entropy)
         self.compaction = CompactionTask(context)
@@ -135,6 +137,7 @@ class BackgroundTasks:
         self.networks.changed(batch)
         self.units.wake.changed(batch)
         self.types.wake.changed(batch)
+        self.leftovers.wake.changed(batch)
         self.cluster_certificate.wake.changed(batch)
         changed = None if batch is None else [change.key for change in batch.changes]
         self.incidents.changed(changed)
@@ -149,6 +152,7 @@ class BackgroundTasks:
             "networks": self.networks.run(),
             "unit control": self.units.run(),
             "resource types": self.types.run(),
+            "leftovers": self.leftovers.run(),
             "fencing": self.fencing.run(),
             "alerts": self.alerts.run(),
             "compaction": self.compaction.run(),

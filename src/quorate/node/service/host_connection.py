@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Final
@@ -88,6 +89,8 @@ class HostConnection:
         self._replica_reported = replica_reported
         self._writer: asyncio.StreamWriter | None = None
         self._opened: dict[str, channel.Open] = {}
+        self._searches: dict[int, asyncio.Future[channel.ControlAnswer]] = {}
+        self._request_ids = itertools.count(1)
         self._maintained: set[str] = set()
         """The resources that are in maintenance, as this host reports."""
         self._awaiting_online: dict[str, tuple[ResourceState, str] | None] = {}
@@ -115,6 +118,9 @@ class HostConnection:
             self.has_reported = False
             self._opened.clear()
             self._awaiting_online.clear()
+            for request, waiting in self._searches.items():
+                if not waiting.done():
+                    waiting.set_result(channel.ControlAnswer(request))
             self._lost(self.name)
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
@@ -155,8 +161,9 @@ class HostConnection:
                 self._logged(resource, level, text)
             case channel.ReplicaReport():
                 self._replica_reported(report)
-            case channel.ControlAnswer():
-                pass
+            case channel.ControlAnswer(request_id=request):
+                if (waiting := self._searches.get(request)) is not None and not waiting.done():
+                    waiting.set_result(report)
             case channel.RequestToCluster():
                 self._requested(self.name, report, self._write)
 
@@ -232,6 +239,22 @@ class HostConnection:
         """Tell the host that the resource may soon come online on this node."""
         self._open(spec)
         self._write(channel.Prepare(spec.id))
+
+    async def search(self, resource: str, spec: ResourceSpec | None, *, may_stop: bool) -> str | None:
+        """Return what the agent of a resource finds on this node, or "". Return None if it cannot be asked now."""
+        if not self.has_reported:
+            return None
+        request = next(self._request_ids)
+        self._searches[request] = asyncio.get_running_loop().create_future()
+        opened = open_message(spec, self._find_related_names(spec)) if spec is not None else None
+        self._write(channel.Search(request, resource, opened, may_stop))
+        try:
+            answer = await self._searches[request]
+        finally:
+            del self._searches[request]
+        if answer.problem:
+            return f"the cluster has started it there earlier, and cannot stop it: {answer.problem}"
+        return answer.body if isinstance(answer.body, str) else None
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         wanted = open_message(spec, self._find_related_names(spec), maintained=maintained)

@@ -209,6 +209,16 @@ class HostConnections:
         for spec in specs:
             self.connection(host_of(spec)).prepare(spec)
 
+    async def search(self, resource: str, *, may_stop: bool) -> str | None:
+        """Return what the agent of a resource finds on this node, or "". Return None if it cannot be asked now."""
+        if self._group is None or not self.all_reported():
+            return None
+        if any(resource in connection.present for connection in self._connections.values()):
+            return None  # it is still stopping
+        known = self._decisions.view.resources.get(resource)
+        spec = known.record if known is not None else None
+        return await self.connection(host_of(spec) if spec else SHARED).search(resource, spec, may_stop=may_stop)
+
     def end_unused_hosts(self) -> None:
         """End each host whose only resource was deleted, or does not need its own host any more."""
         if len(self._connections) == 1:

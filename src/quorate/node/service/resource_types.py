@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
@@ -48,8 +49,7 @@ class InstalledTypes:
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
         """Return what a type has against these properties. Ask an OCF agent, or look for a systemd unit."""
         if unit := unit_of(type_name):
-            missing = systemd.missing_unit(unit)
-            return Objection(reason=missing, everywhere=False) if missing else None
+            return asyncio.run(_objection_to_unit(unit))
         if type_name == "scheduled_job":
             from quorate.resources.job_schedule import schedule_problem
 
@@ -76,3 +76,17 @@ class InstalledTypes:
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
         names = (*BUILT_IN, *own_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())
+
+
+async def _objection_to_unit(unit: str) -> Objection | None:
+    if not systemd.is_running():
+        return Objection(reason="systemd does not run on this node", everywhere=False)
+    try:
+        status, form = await systemd.examine(unit)
+    except systemd.SystemdFailed as problem:
+        return Objection(reason=str(problem), everywhere=False)
+    if not status.exists:
+        return Objection(reason=f"this node has no systemd unit {unit}", everywhere=False)
+    if form.fault:
+        return Objection(reason=f"{unit} {form.fault}", everywhere=False)
+    return Objection(reason=form.refusal, everywhere=True) if form.refusal else None

@@ -9,8 +9,9 @@ import enum
 from pathlib import Path
 from typing import Final
 
+from quorate.files.unit_permissions import blocked_units
 from quorate.model.base import Value
-from quorate.model.problems import Problem, Refused, error
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.node.config.identity import load_identity, load_replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
@@ -48,7 +49,7 @@ class LocalState(Value, frozen=True, kw_only=True):
     archived_states: tuple[str, ...] = ()
     """The renamed state folders from the time when this machine was a node before."""
     problems: tuple[Problem, ...] = ()
-    """The problems with damaged or missing files."""
+    """The problems with damaged or missing files, and the blocked units of a former cluster."""
 
 
 def local_state(file_paths: FilePaths) -> LocalState:
@@ -78,8 +79,14 @@ def local_state(file_paths: FilePaths) -> LocalState:
         node=node,
         number=number,
         archived_states=tuple(str(path) for path in archived_states(file_paths)),
-        problems=tuple(problems),
+        problems=(*problems, *blocked_unit_warnings(file_paths)),
     )
+
+
+def blocked_unit_warnings(file_paths: FilePaths) -> list[Problem]:
+    """Return a warning for each systemd unit of a former cluster that this machine does not start."""
+    blocked = blocked_units() if file_paths.is_machine else {}
+    return [warning("unit_stays_blocked", where="machine", unit=unit, file=str(path)) for unit, path in blocked.items()]
 
 
 def _missing(file_paths: FilePaths) -> Problem | None:

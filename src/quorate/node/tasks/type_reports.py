@@ -12,6 +12,7 @@ from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.resources.type_reports import TypesFact
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -26,10 +27,14 @@ class TypeReportTask:
     """Keeps this node's report about resource types up to date.
 
     `types` returns the resource types of this node. It loads much code, which would delay the start of the service.
+    `found` returns what agents have found on this node (`node.tasks.leftovers`).
     """
 
-    def __init__(self, context: NodeContext, types: Callable[[], TypeCatalogue]) -> None:
+    def __init__(
+        self, context: NodeContext, types: Callable[[], TypeCatalogue], found: Callable[[], dict[str, str]] = dict
+    ) -> None:
         self._context = context
+        self._found = found
         self._types = types
         self.wake = Wake((keys.SPEC_RESOURCE, keys.MEMBER), CHECK_INTERVAL_S)
 
@@ -42,7 +47,7 @@ class TypeReportTask:
             used = sorted({known.record.type for known in self._context.view.resources.values()})
             report = await asyncio.to_thread(self._examine, used)
             try:
-                await self._report(report)
+                await self._report(replace(report, found=dict(self._found())))
             except StoreError as problem:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 

@@ -12,8 +12,10 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed
-from quorate.files.unit_permissions import controlled_units, permission_path, release_control
+from quorate.files.unit_permissions import permission_path, take_control
 from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.resources.unit_forms import UnitForm
 from quorate.model.resources.units import UnitsFact, UnitState, is_needed_by_machine, unit_of
 from quorate.model.resources.workload import wants_online
 from quorate.node.context import NodeContext
@@ -34,6 +36,7 @@ class UnitControlTask:
         self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S)
         self._has_systemd = context.file_paths.is_machine and systemd.is_running()
         """False for a node that is only a process among others on its machine, as in a lab without namespaces."""
+        self._must_reload = False
 
     async def run(self) -> None:
         """Keep control of the units, and keep this node's report in the database up to date. Never returns."""
@@ -50,35 +53,43 @@ class UnitControlTask:
                 self.wake.repeat()
                 await asyncio.sleep(RETRY_S)
 
-    async def _take_control(self) -> dict[str, UnitState]:
-        """Take control of all units that resources use, and release the others. Return the state of each unit."""
-        specs = (known.record for known in self._context.view.resources.values())
+    async def _take_control(self) -> UnitsFact:
+        """Take control of all units that resources use, and release the others. Return the report about them."""
+        context = self._context
+        specs = (known.record for known in context.view.resources.values())
         wanted = {unit: spec.group for spec in specs if (unit := unit_of(spec.type))}
-        if not self._has_systemd:
-            return dict.fromkeys(wanted, "missing")
-        unused = controlled_units() - wanted.keys()
-        for unit in unused:
-            release_control(unit)
-        statuses = {unit: await systemd.unit_status(unit) for unit in wanted}
-        own_names = {unit for unit, status in statuses.items() if status.exists and status.name == unit}
-        # Such a unit can be in a backup of somebody who has changed it.
-        present = {unit for unit in own_names if not is_needed_by_machine(unit)}
-        for unit, status in statuses.items():
-            if status.exists and status.name != unit:  # two resources could run the same unit under two names
-                log.warning("unit control", detail=f"{unit} is another name of {status.name}; use this name as type")
-        if [unit for unit in present if systemd.take_control(unit)] or unused:
-            await systemd.reload()
         states: dict[str, UnitState] = dict.fromkeys(wanted, "missing")
-        for unit in present:
-            if not statuses[unit].runs or permission_path(unit).exists():
-                states[unit] = "controlled"
-            elif self._runs_elsewhere(wanted[unit]):
-                log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")
-                await systemd.stop_unit(unit)
-                states[unit] = "controlled"
-            else:
-                states[unit] = "running"
-        return states
+        fact = UnitsFact(node=context.node, incarnation=context.membership.incarnation, units=states)
+        if not self._has_systemd:
+            return fact
+        # A unit that the machine needs can be in a backup of somebody who has changed it.
+        found = {unit: await systemd.examine(unit) for unit in wanted if not is_needed_by_machine(unit)}
+        forms = {unit: form for unit, (status, form) in found.items() if status.exists}
+        # A unit that is masked or refused now stays under control, because it can be corrected at any time.
+        if await asyncio.to_thread(take_control, {unit: form.members for unit, form in forms.items()}):
+            self._must_reload = True
+        if self._must_reload:
+            await systemd.reload()
+            self._must_reload = False
+        for unit, form in forms.items():
+            if form.members:
+                states[unit] = await self._state(unit, form, wanted[unit], runs=found[unit][0].runs)
+        unusable = {unit: why for unit, form in forms.items() if (why := form.fault or form.refusal)}
+        states |= {unit: "missing" for unit in unusable if states[unit] != "running"}
+        needs_stop = {unit: form.needs_stop for unit, form in forms.items() if form.needs_stop}
+        return replace(fact, units=states, unusable=unusable, needs_stop=needs_stop)
+
+    async def _state(self, unit: str, form: UnitForm, group: str, *, runs: bool) -> UnitState:
+        """Return the state of a unit. Stop it first if it runs outside of the cluster, and its group runs elsewhere."""
+        if permission_path(unit).exists():
+            return "controlled"
+        if not runs and not [one for one in form.members if one != unit and (await systemd.unit_status(one)).runs]:
+            return "controlled"
+        if not self._runs_elsewhere(group):
+            return "running"
+        log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")
+        await systemd.stop_units(*form.members)
+        return "controlled"
 
     def _runs_elsewhere(self, group: str) -> bool:
         """Return True if the group should be online on another node."""
@@ -90,11 +101,10 @@ class UnitControlTask:
             and wants_online(view.intent(group))
         )
 
-    async def _report(self, states: dict[str, UnitState]) -> bool:
-        """Write the states into the database. Return False if the write must be tried again."""
+    async def _report(self, fact: UnitsFact) -> bool:
+        """Write the report into the database. Return False if the write must be tried again."""
         context = self._context
         known = context.view.units.get(context.node)
-        fact = UnitsFact(node=context.node, incarnation=context.membership.incarnation, units=states)
-        if (known.record if known is not None else None) == fact or (known is None and not states):
+        if (known.record if known is not None else None) == fact or (known is None and not fact.units):
             return True
         return await write_report(context, "units", known, fact)

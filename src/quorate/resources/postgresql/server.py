@@ -251,7 +251,7 @@ class Server:
     async def _call(self, program: Program, limit_ms: int) -> CallEnd:
         try:
             if self._sandbox is None:
-                self._sandbox = await self._context.processes.open_sandbox(self._on_empty)
+                self._sandbox = await self._context.processes.open_sandbox(self._on_empty, sees_machine=True)
             return await self._sandbox.call(program, limit_ms=limit_ms)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem

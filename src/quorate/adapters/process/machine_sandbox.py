@@ -1,0 +1,141 @@
+"""A machine sandbox: the processes of one resource in a control group, where they see the machine (decision 0206).
+
+They have the process ids of the machine. So pid files are true, and agents and checks find other processes.
+
+The kernel does not end a control group by itself. Each of these ends it alone: the resource host, its process helper,
+the sentinel, the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
+`resource_host.sandbox_place` checks that systemd does so.
+"""
+
+# ruff: noqa: D102 - methods that override another one are documented at the original method
+# The decorator `override` belongs to the SDK, which adapters do not import.
+# mypy: disable-error-code=explicit-override
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import select
+import signal
+import time
+import uuid
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.process.process_helper import END_LIMIT_S, Helper
+from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
+from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
+from quorate.files.control_groups import (
+    end_control_group,
+    kill_processes_in,
+    processes_in,
+)
+
+FIRST_CHECK_S: Final = 0.001
+"""Seconds until the first check if killed processes have ended. The pauses double, up to `LAST_CHECK_S`."""
+LAST_CHECK_S: Final = 0.1
+
+
+class MachineSandbox(Sandbox):
+    """A running machine sandbox. `open_machine_sandbox` makes it. `pid` is the id of its guard."""
+
+    def __init__(self, helper: Helper, pid: int, guard_input: int, folder: Path) -> None:
+        self._events = os.open(folder / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
+        status, status_end = os.pipe()  # the parent of each program writes its exit status here
+        super().__init__(helper, pid, status_end, status)
+        self.folder = folder
+        """The control group of the processes."""
+        self._guard_input = guard_input
+        self._pause_s = FIRST_CHECK_S
+        # The event loop cannot wait for the kind of event with which the kernel says that this file has changed.
+        self._changes = select.epoll()
+        self._changes.register(self._events, select.EPOLLPRI)
+        asyncio.get_running_loop().add_reader(self._changes.fileno(), self._changed)
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._starting and not self._programs and not processes_in(self.folder)
+
+    def adopt(self) -> None:
+        self._helper.send(AdoptSandbox(self.pid, str(self.folder)), (os.dup(self._handle),))
+
+    async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
+        if program.groups:  # the program would leave the control group of the sandbox
+            raise LaunchFailed("a program that sees the processes of the machine cannot have limits")
+        return await super().start(replace(program, groups=[str(self.folder / "cgroup.procs")]), output)
+
+    def send_signals(self, target: int, *signals: int) -> None:
+        for pid, handle in self._handles().items():
+            with contextlib.suppress(ProcessLookupError):
+                if target in {ALL_PROCESSES, pid, -os.getpgid(pid)}:
+                    for number in signals:
+                        signal.pidfd_send_signal(handle, number)
+            os.close(handle)
+
+    def _handles(self) -> dict[int, int]:
+        """Return a pid handle for each process of the sandbox, and for no other process that has got its id."""
+        handles: dict[int, int] = {}
+        for pid in set(processes_in(self.folder)):
+            with contextlib.suppress(OSError):
+                handles[pid] = os.pidfd_open(pid)
+        for pid in handles.keys() - processes_in(self.folder):
+            os.close(handles.pop(pid))
+        return handles
+
+    def kill(self) -> None:
+        if self.running:
+            kill_processes_in(self.folder)
+            super().kill()
+
+    def _changed(self) -> None:
+        try:
+            os.pread(self._events, 100, 0)
+        except OSError:  # the sentinel has removed the control group
+            asyncio.get_running_loop().remove_reader(self._changes.fileno())
+            self.kill()
+        self._report_if_empty()
+
+    def _read_status(self, line: str) -> None:
+        super()._read_status(line)
+        self._report_if_empty()
+
+    def _end(self) -> None:
+        """End all processes, because the guard has ended."""
+        loop = asyncio.get_running_loop()
+        if not self.running:
+            return
+        loop.remove_reader(self._handle)
+        if not end_control_group(self.folder):
+            loop.call_later(self._pause_s, self._end)
+            self._pause_s = min(2 * self._pause_s, LAST_CHECK_S)
+            return
+        loop.remove_reader(self._changes.fileno())
+        self._changes.close()
+        os.close(self._events)
+        os.close(self._guard_input)
+        super()._end()
+
+    def close(self) -> None:
+        deadline_s = time.monotonic() + END_LIMIT_S
+        while self.running and not end_control_group(self.folder) and time.monotonic() < deadline_s:
+            time.sleep(FIRST_CHECK_S)
+        super().close()
+
+
+async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
+    """Make a control group below `parent`, and its guard. Raises LaunchFailed."""
+    folder = parent / f"sandbox-{uuid.uuid4().hex[:12]}"
+
+    def make(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
+        os.close(guard_output)
+        try:
+            folder.mkdir()  # only now, because the guard removes it if the host dies
+            return MachineSandbox(helper, pid, guard_input, folder)
+        except OSError as problem:
+            os.close(guard_input)
+            os.waitpid(pid, 0)
+            raise LaunchFailed(f"the control group {folder} cannot be made: {problem}") from problem
+
+    return await open_sandbox(helper, OpenSandbox(str(folder)), make)

@@ -1,0 +1,49 @@
+"""Decide which OCF agents a node asks if something of theirs is left, and what it may stop (decision 0208)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.maintenance import find_maintenance
+from quorate.core.group_run.resource_maintenance import maintained
+from quorate.model.resources.agents import is_agent
+from quorate.model.resources.workload import ResourceSpec, should_be_online
+
+
+def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:
+    """Return the resources of agents that should not run on the node, each with True if the node may stop it.
+
+    `noted` has the resources that the node has started and never stopped, also deleted ones. Only these may be stopped,
+    and they come first. Somebody else has started all others, perhaps on purpose.
+    """
+    agents = (resource for resource, known in view.resources.items() if is_agent(known.record.type))
+    found: dict[str, bool] = {}
+    for resource in (*noted, *agents):
+        known = view.resources.get(resource)
+        if known is None:
+            found[resource] = find_maintenance(view, "", node, wall_s) is None
+        elif not _belongs_on(view, known.record, node):
+            found[resource] = resource in noted and not _is_in_maintenance(view, known.record, node, wall_s)
+    return found
+
+
+def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
+    """Return each resource that a node has found although it should not run there, with the node and its words."""
+    return [
+        (view.resources[resource].record, node, words)
+        for node in sorted(view.types.keys() & view.authority.up())
+        for resource, words in sorted(view.types[node].record.found.items())
+        if resource in view.resources and not _belongs_on(view, view.resources[resource].record, node)
+    ]
+
+
+def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
+    """Return True if the resource should run on the node. Its start then handles whatever is there."""
+    known = view.assignments.get(spec.group)
+    return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))
+
+
+def _is_in_maintenance(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> bool:
+    covered = find_maintenance(view, spec.group, node, wall_s) is not None
+    return covered or spec.id in maintained(view, spec.group, wall_s)

@@ -1,0 +1,38 @@
+"""Defines the names of the resource types of OCF agents, and the agents that cannot be resources (decision 0164)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+TYPE_PREFIX: Final = "ocf:"
+
+_ONE_COPY: Final = "only works with a copy on each node, and Quorate would run one copy"
+_REPLICATES: Final = "only works with copies on several nodes; with one copy, nothing would be replicated"
+_ATTRIBUTES: Final = "only sets attributes of nodes for the rules of Pacemaker; use a health check"
+_REFUSED: Final = {
+    **dict.fromkeys(("drbd", "galera", "mariadb", "conntrackd", "rabbitmq-cluster", "rabbitmq-server-ha"), _REPLICATES),
+    **dict.fromkeys(("ovndb-servers", "SAPHana", "SAPHanaController"), _REPLICATES),
+    "pgsqlms": f"{_REPLICATES}; use the type postgresql",
+    **dict.fromkeys(("controld", "o2cb", "clvm", "lvmlockd", "CTDB", "SAPHanaTopology"), _ONE_COPY),
+    **dict.fromkeys(("ping", "pingd", "ethmonitor", "ovsmonitor", "storage-mon", "SysInfo"), _ATTRIBUTES),
+    **dict.fromkeys(("HealthCPU", "HealthIOWait", "HealthSMART"), _ATTRIBUTES),
+    **dict.fromkeys(("lxd-info", "machine-info", "openstack-info"), _ATTRIBUTES),
+}
+"""Why an agent cannot be a resource, by its name. Several providers have shipped some of these agents."""
+_WORK_ALONE: Final = frozenset({"db2", "mpathpersist", "mysql", "pgsql", "redis", "sg_persist"})
+"""The agents that can manage a primary with its replicas, but also work with a single copy."""
+
+
+def is_agent(type_name: str) -> bool:
+    """Return True if an OCF agent runs the resources of this type, on one node at a time."""
+    return type_name.startswith(TYPE_PREFIX)
+
+
+def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
+    """Return why an agent cannot be a resource, as the end of a sentence about the agent. Return "" if it can.
+
+    `name` is the name without the provider. An agent with the `actions` promote and notify talks to its other copies.
+    """
+    has_replicas = "promote" in actions and "notify" in actions and name not in _WORK_ALONE
+    return _REFUSED.get(name, _REPLICATES if has_replicas else "")

@@ -1,0 +1,163 @@
+"""Decide what the cluster must do to run a systemd unit on one node only (decision 0207).
+
+A unit can be more than its control group. So each unit has one of three forms:
+
+- The kernel ends the unit with its control group.
+- Only the stop commands of the unit undo what it has done. Its group requires the proof `watchdog`.
+- The unit is refused, because the cluster could not stop it.
+
+The input is what `systemctl show` prints (org.freedesktop.systemd1(5)).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import PurePosixPath
+from typing import Final
+
+from quorate.model.base import LocalValue
+from quorate.model.resources.units import SUFFIX, TYPE_PREFIX
+from quorate.model.shown_text import listed
+
+Settings = Mapping[str, str]
+"""The properties of one unit. Several commands of one property are separate lines."""
+
+_REQUIRED: Final = ("Requires", "BindsTo")
+_PULLED: Final = (*_REQUIRED, "Wants", "Upholds")
+_TIED: Final = ("ConsistsOf", "BoundBy", "PropagatesStopTo")
+_COMMANDS: Final = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop", "ExecStopPost")
+PROPERTIES: Final = (
+    *("Id", "LoadState", "Type", "RemainAfterExit", "PAMName", "TriggeredBy", "UnitFileState", "After"),
+    *("FragmentPath", "What", "Where", "WantedBy", "RequiredBy"),
+    *_PULLED,
+    *_TIED,
+    *_COMMANDS,
+)
+"""The properties that `form_of` reads."""
+
+_PROGRAM: Final = re.compile(r"(?:path=|\s-c\s|&&|\|\||[^\s];|\s(?:exec|env)\s|/env\s)\s*([^\s;]+)")
+"""A word in the place of a program, also within the command of a shell."""
+_NOTHING: Final = frozenset({"true", "echo", ":"})
+_STARTERS: Final = frozenset(
+    {"docker", "docker-compose", "podman", "podman-compose", "nerdctl", "ctr", "lxc", "lxc-start", "incus"}
+    | {"machinectl", "virsh", "systemd-run", "runuser"}
+)
+"""Programs whose containers, machines or processes run outside of the control group of their caller."""
+_ENGINES: Final = frozenset({"docker.service", "docker.socket", "containerd.service", "podman.socket"})
+_CHANGERS: Final = frozenset(
+    {"ip", "ifconfig", "ifup", "wg-quick", "iptables", "ip6tables", "nft", "ipvsadm"}
+    | {"mount", "umount", "exportfs", "cryptsetup", "vgchange", "lvchange", "drbdadm", "zpool"}
+)
+"""Programs whose changes of the machine outlive all processes."""
+_AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
+
+
+class UnitForm(LocalValue, kw_only=True):
+    """What belongs to a unit, and how it ends. The texts continue a sentence that begins with the name of the unit."""
+
+    refusal: str = ""
+    """Why the unit can be no resource, and what to use instead."""
+    fault: str = ""
+    """Why this machine cannot start the unit now, although it has the unit."""
+    needs_stop: str = ""
+    """Why it is not enough to kill the processes of the unit."""
+    members: tuple[str, ...] = ()
+    """The unit, its sockets and timers, and the units that start and stop with it, in the order of their stop."""
+    triggers: tuple[str, ...] = ()
+    """The enabled sockets, timers and paths of the unit, which must start with it."""
+
+
+def related_units(settings: Settings) -> frozenset[str]:
+    """Return the other units whose settings `form_of` needs, too."""
+    mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
+    return frozenset(_parts(settings) | _names(settings, "TriggeredBy") | mounts)
+
+
+def form_of(unit: str, known: Mapping[str, Settings]) -> UnitForm:
+    """Return the form of a unit. `known` has the settings of the unit, of its related units, and of theirs."""
+    own = known[unit]
+    if own["LoadState"] == "masked":
+        return UnitForm(fault=f"is masked; to use it, run: systemctl unmask {unit}")
+    if own["LoadState"] != "loaded":
+        return UnitForm(fault=f"cannot be loaded ({own['LoadState']}); see: systemctl status {unit}")
+    services = _with_parts(unit, known)
+    triggers = sorted({name for one in services for name in _names(known[one], "TriggeredBy")})
+    parts = sorted(set(services) - {unit, *triggers})
+    later = [part for part in parts if unit in _names(known[part], "After")]
+    mounts = (known[name] for one in services for name in sorted(related_units(known[one])) if name.endswith(".mount"))
+    mounted = next((mount for mount in mounts if _is_mounted_on_demand(mount) and mount["Id"] not in parts), None)
+    return UnitForm(
+        refusal=_refusal(unit, own) or (_mount_refusal(mounted) if mounted is not None else ""),
+        needs_stop=_need_of_stop(own, parts),
+        members=(*triggers, *later, unit, *(part for part in parts if part not in later)),
+        triggers=tuple(name for name in triggers if known[name].get("UnitFileState", "").startswith("enabled")),
+    )
+
+
+def _refusal(unit: str, own: Settings) -> str:
+    if own["Id"] != unit:  # two resources could run the same unit under two names
+        return f"is another name of {own['Id']}; use the type {_type_of(own['Id'])}"
+    if own["Type"] == "oneshot" and _programs(own, *_COMMANDS) <= _NOTHING:
+        others = sorted(name for name in _names(own, *_TIED) or _names(own, *_PULLED) if name.endswith(SUFFIX))
+        types = [_type_of(name) for name in others] or [f"the unit with the program, such as {_type_of(unit)}@NAME"]
+        each = "one resource for each of " if len(types) > 1 else ""
+        return f"runs no program, and only starts other units; use {each}{listed(types)}"
+    if own["Type"] == "oneshot" and own["RemainAfterExit"] != "yes":
+        return "ends after its command; use the type scheduled_job, or set RemainAfterExit=yes in the unit"
+    if "su" in _programs(own, "ExecStart"):
+        return "starts its program with su, which moves the program out of the unit; set User= in the unit instead"
+    return ""
+
+
+def _is_mounted_on_demand(mount: Settings) -> bool:
+    """Return True if systemd mounts this disk or share for the units that need it, and not at every boot."""
+    source = mount.get("What", "")
+    has_data = source.startswith("/") or ":" in source
+    return has_data and bool(mount.get("FragmentPath")) and not _names(mount, "WantedBy", "RequiredBy") & _AT_BOOT
+
+
+def _mount_refusal(mount: Settings) -> str:
+    return (
+        f"lets systemd mount {mount['Where']}, which would stay mounted after a move; remove this mount from "
+        "/etc/fstab or from the units, and let a File System resource mount it"
+    )
+
+
+def _need_of_stop(own: Settings, parts: list[str]) -> str:
+    programs = _programs(own, *_COMMANDS)
+    if starters := sorted(programs & _STARTERS) or sorted(_names(own, *_PULLED) & _ENGINES):
+        return f"uses {listed(starters)}, so its programs can run outside of the unit"
+    if own["RemainAfterExit"] == "yes":
+        return "stays active without a process"
+    if parts:
+        return f"also starts {listed(parts)}"
+    if changers := sorted(programs & _CHANGERS):
+        return f"changes the machine with {listed(changers)}"
+    return "opens a login session, which is outside of the unit" if own.get("PAMName") else ""
+
+
+def _parts(settings: Settings) -> set[str]:
+    """Return the units that start with a unit and stop with it. Units that it only needs, such as rpcbind, are none."""
+    return _names(settings, *_PULLED) & _names(settings, *_TIED)
+
+
+def _with_parts(unit: str, known: Mapping[str, Settings]) -> list[str]:
+    found = [unit]
+    for one in found:
+        found += sorted(_parts(known[one]).difference(found))
+    return found
+
+
+def _names(settings: Settings, *properties: str) -> set[str]:
+    # systemctl puts a name with a backslash in quotation marks, and doubles the backslash.
+    words = (word for one in properties for word in settings.get(one, "").split())
+    return {word[1:-1].replace("\\\\", "\\") if word.startswith('"') else word for word in words}
+
+
+def _programs(settings: Settings, *properties: str) -> set[str]:
+    return {PurePosixPath(word).name for one in properties for word in _PROGRAM.findall(settings.get(one, ""))}
+
+
+def _type_of(unit: str) -> str:
+    return f"{TYPE_PREFIX}{unit.removesuffix(SUFFIX)}"

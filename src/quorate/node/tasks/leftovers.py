@@ -1,0 +1,75 @@
+"""Ask the OCF agents what is left on this node of resources that should not run here (decision 0208).
+
+Each agent is asked once after this node has joined, or after its resource was created. What the cluster has started
+here and never stopped is stopped now. Everything else is only reported, and checked again until it is gone.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from quorate.core.leftovers import resources_to_search
+from quorate.files.start_notes import noted_resources
+from quorate.model import keys
+from quorate.node.context import NodeContext
+from quorate.node.service.hosts import HostConnections
+from quorate.node.tasks.reports import Wake
+from quorate.wire.lease_page import boot_time_s
+
+CHECK_INTERVAL_S: Final = 30.0
+"""Seconds until an agent that has found something is asked again."""
+RETRY_S: Final = 1.0
+
+
+class LeftoverTask:
+    """Keeps `found` up to date, and calls `changed` after each change of it."""
+
+    def __init__(self, context: NodeContext, hosts: HostConnections, changed: Callable[[], None]) -> None:
+        self._context = context
+        self._hosts = hosts
+        self._changed = changed
+        watched = (keys.SPEC_RESOURCE, keys.ASSIGNMENT, keys.MEMBER, keys.INTENT_GROUP, keys.INTENT_NODE)
+        self.wake = Wake((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
+        self.found: dict[str, str] = {}
+        """What the agents have found, by the id of the resource."""
+        self._asked: dict[tuple[str, str, bool], float] = {}
+        """When an agent was asked, by incarnation, resource, and the permission to stop it."""
+
+    async def run(self) -> None:
+        """Ask the agents whenever that is due. Never returns."""
+        while True:
+            await self.wake.wait()
+            if self._context.is_up() and not await self._search():
+                self.wake.repeat()
+            await asyncio.sleep(RETRY_S)  # hundreds of groups can move at once, and a takeover comes first
+
+    async def _search(self) -> bool:
+        """Ask each agent whose turn it is. Return False if one of them must be asked again soon."""
+        context, before, is_complete = self._context, dict(self.found), True
+        noted = await asyncio.to_thread(noted_resources, context.file_paths.start_notes)
+
+        def wanted() -> dict[str, bool]:
+            return resources_to_search(context.view, context.node, noted, context.wall_time_s())
+
+        for resource, may_stop in (due := wanted()).items():
+            question = (context.membership.incarnation, resource, may_stop)
+            asked_s = self._asked.get(question)
+            if asked_s is not None and (resource not in self.found or boot_time_s() < asked_s + CHECK_INTERVAL_S):
+                continue
+            if wanted().get(resource) != may_stop:  # the cluster has changed while another agent was asked
+                continue
+            found = await self._hosts.search(resource, may_stop=may_stop)
+            is_complete = is_complete and found is not None
+            if found:
+                self.found[resource], self._asked[question] = found, boot_time_s()
+            elif found is not None:
+                self.found.pop(resource, None)
+                self._asked.pop(question, None)  # a later start can leave a note again
+                self._asked[context.membership.incarnation, resource, False] = boot_time_s()
+        self.found = {resource: words for resource, words in self.found.items() if resource in due}
+        self._asked = {one: when for one, when in self._asked.items() if one[1] in due}
+        if self.found != before:
+            self._changed()
+        return is_complete

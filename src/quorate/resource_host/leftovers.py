@@ -1,0 +1,82 @@
+"""Find and stop what OCF agents have left on this node (decision 0208).
+
+The service asks for that with `Search`, for resources that should not run here. After the death of a resource host, the
+next one does it by itself, and reports these resources as stopping. So their groups cannot start elsewhere meanwhile.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from quorate.resource_host.holdings import HoldingsClient
+from quorate.resource_host.start_notes import StartNote, StartNotes
+from quorate.resource_host.type_code import readable
+from quorate.wire import host_channel as channel
+from quorate.wire.holdings import OtherHolding
+from quorate.wire.lease_page import boot_time_s
+
+STOP_AGAIN_S: Final = 2.0
+
+AskAgent = Callable[[channel.Open, bool], Awaitable[str]]
+"""Returns what an agent finds of a resource. With True, the agent then stops it. Can raise anything."""
+
+
+class Leftovers:
+    """Finds and stops what agents have left, for one resource host. `report` sends a message to the service."""
+
+    def __init__(
+        self, notes: StartNotes, holdings: HoldingsClient, ask: AskAgent, report: Callable[[channel.Report], None]
+    ) -> None:
+        self._notes = notes
+        self._holdings = holdings
+        self._ask = ask
+        self._report = report
+        self.stopping: dict[str, channel.State] = {}
+        """The state of each resource that a dead host has left, until it has stopped."""
+
+    async def search(self, command: channel.Search) -> channel.ControlAnswer:
+        """Return what is left of a resource afterwards. Stop it only if it has a start note."""
+        note = await asyncio.to_thread(self._notes.read, command.resource_id)
+        spec = note.spec if note is not None else command.spec
+        try:
+            if note is not None and command.may_stop:
+                await self._stop(note)
+            elif spec is not None:
+                return channel.ControlAnswer(command.request_id, await self._ask(spec, False))
+        except Exception as problem:  # noqa: BLE001 - a type may raise anything
+            if note is not None:
+                return channel.ControlAnswer(command.request_id, problem=readable(problem))
+        return channel.ControlAnswer(command.request_id, "")
+
+    async def _stop(self, note: StartNote) -> None:
+        resource_id = note.spec.resource_id
+        if found := await self._ask(note.spec, True):
+            words = f"it was left over on this node, and is stopped now: {found}"
+            self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
+        self._notes.delete(resource_id)
+        await self._holdings.release(resource_id, OtherHolding(resource_id))
+
+    def stop_after_crash(self, note: StartNote) -> asyncio.Task[None]:
+        """Begin to stop a resource that a dead host has left. The task ends when the resource has stopped."""
+        self._show(note, channel.ReportedState.STOPPING, "ending: its resource host has ended")
+        return asyncio.create_task(self._stop_at_last(note), name=f"stop {note.spec.resource_id}")
+
+    async def _stop_at_last(self, note: StartNote) -> None:
+        while True:
+            try:
+                await self._stop(note)
+                break
+            except Exception as problem:  # noqa: BLE001 - a type may raise anything
+                self._show(note, channel.ReportedState.UNABLE_TO_STOP, readable(problem))
+            await asyncio.sleep(STOP_AGAIN_S)
+        self._show(note, channel.ReportedState.FAILED, "its resource host has ended")
+        del self.stopping[note.spec.resource_id]
+
+    def _show(self, note: StartNote, state: channel.ReportedState, detail: str) -> None:
+        resource_id = note.spec.resource_id
+        shown = self.stopping.get(resource_id)
+        if shown is None or (shown.state, shown.detail) != (state, detail):
+            self.stopping[resource_id] = channel.State(resource_id, note.token, state, detail, boot_time_s())
+            self._report(self.stopping[resource_id])

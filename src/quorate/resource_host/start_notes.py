@@ -1,0 +1,83 @@
+"""Remember which OCF agents were started on this node, and not stopped again (decision 0208).
+
+Files of an agent, such as a link in /etc/cron.d, outlive its processes and even a reboot. So the resource host writes a
+*start note* to the disk before an agent starts, and deletes the note when the agent has stopped. A note of a resource
+that does not run here means that the cluster has started it, and has never stopped it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+from quorate.adapters.process.proc import start_time_ticks
+from quorate.files.paths import write_file
+from quorate.files.start_notes import SUFFIX, noted_resources
+from quorate.model.base import Damaged, Value, decode, encode
+from quorate.wire.host_channel import Open
+
+
+class StartNote(Value, frozen=True):
+    """What a resource host must know to stop a resource that another host, or an earlier boot, has started."""
+
+    spec: Open
+    """The resource with the properties of its start. It may have been changed or deleted since."""
+    token: int
+    changes_more: bool
+    """True if the agent changes more of the node than its processes, which end with their resource host."""
+    host: str
+    """The name of the resource host that has started the resource."""
+    process: tuple[int, int]
+    """The id and the start time of that host."""
+
+
+class StartNotes:
+    """The start notes of one node, in the lasting `folder`. `marks` is a folder that a reboot empties."""
+
+    def __init__(self, folder: Path, marks: Path, host: str) -> None:
+        self._folder = folder
+        self._marks = marks
+        self._host = host
+
+    def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
+        """Note that this host starts a resource. This waits for the disk. Raises OSError."""
+        self._folder.mkdir(mode=0o700, exist_ok=True)
+        note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
+        self._mark(spec.resource_id).touch()
+        folder = os.open(self._folder, os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            write_file(folder, f"{spec.resource_id}{SUFFIX}", encode(note))
+        finally:
+            os.close(folder)
+
+    def delete(self, resource_id: str) -> None:
+        """Note that a resource has stopped. If the note cannot be deleted, the agent is only asked once more."""
+        for path in (self._folder / f"{resource_id}{SUFFIX}", self._mark(resource_id)):
+            with contextlib.suppress(OSError):
+                path.unlink()
+
+    def read(self, resource_id: str) -> StartNote | None:
+        """Return the note of a resource, or None if there is none that can be read."""
+        try:
+            return decode((self._folder / f"{resource_id}{SUFFIX}").read_bytes(), StartNote)
+        except (OSError, Damaged):
+            return None
+
+    def of_dead_host(self) -> Iterator[StartNote]:
+        """Return the notes that an earlier host of this name has left since the last boot."""
+        for resource_id in noted_resources(self._folder):
+            note = self.read(resource_id) if self._mark(resource_id).exists() else None
+            if note is not None and note.host == self._host and not _runs(*note.process):
+                yield note  # after an upgrade, the earlier host runs on under another name
+
+    def _mark(self, resource_id: str) -> Path:
+        return self._marks / f"{resource_id}.started"
+
+
+def _runs(pid: int, start_time: int) -> bool:
+    try:
+        return start_time_ticks(pid) == start_time
+    except OSError:
+        return False

@@ -1,0 +1,61 @@
+"""Stop a systemd unit that needs its stop commands, and find out if they have worked (decision 0207).
+
+The resource host calls `stop_completely`. If the host cannot do that, for example at the end of the lease, the sentinel
+runs this module as a program. It ends when the unit has stopped.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from typing import Final
+
+from quorate.adapters import systemd
+from quorate.adapters.systemd import SystemdFailed
+from quorate.files.unit_permissions import forbid_start, stop_list_path
+
+RETRY_S: Final = 1.0
+
+
+async def stop_completely(unit: str) -> None:
+    """Stop the units on the stop list of a unit, and delete the list. Do nothing if there is no list.
+
+    Raises OSError and SystemdFailed. A stop that has failed counts as failed until an administrator resets the unit. If
+    the unit had crashed before, systemd has already run its stop commands, which often fail then for no bad reason.
+    """
+    path = stop_list_path(unit)
+    try:
+        members = path.read_text().split()
+    except FileNotFoundError:
+        return
+    forbid_start(unit)
+    for member in members:
+        was_running = path.with_name(f"{member}.was-running")  # the sentinel may have to finish what the host began
+        if (await systemd.unit_status(member)).runs:
+            was_running.touch()
+            await systemd.stop_units(member)
+        status = await systemd.unit_status(member)
+        if status.runs or (status.stop_has_failed and was_running.exists()):
+            raise SystemdFailed(
+                f"the stop of {member} has failed; see journalctl -u {member}, remove what the unit has left, "
+                f"and then run: systemctl reset-failed {member}"
+            )
+        await systemd.kill_unit(status.control_group)
+        was_running.unlink(missing_ok=True)
+    path.unlink(missing_ok=True)
+
+
+async def _stop_at_last(unit: str) -> None:
+    reported = ""
+    while True:
+        try:
+            return await stop_completely(unit)
+        except (OSError, SystemdFailed) as problem:
+            if str(problem) != reported:
+                reported = str(problem)
+                sys.stderr.write(f"quorate: this node waits for the stop of {unit}: {reported}\n")
+        await asyncio.sleep(RETRY_S)
+
+
+if __name__ == "__main__":
+    asyncio.run(_stop_at_last(sys.argv[1]))

@@ -1,0 +1,45 @@
+"""Which OCF agents a node asks for leftovers, and what it may stop (decision 0208)."""
+
+from __future__ import annotations
+
+import pytest
+from in_memory.small_views import Cluster
+
+from quorate.core.leftovers import found_elsewhere, resources_to_search
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.maintenance import Maintenance
+from quorate.model.resources.type_reports import TypesFact
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    """A group on node 1, with two agents and a unit."""
+    made = Cluster(3)
+    made.group("g")
+    for name, kind in (("link", "ocf:heartbeat:symlink"), ("route", "ocf:heartbeat:Route"), ("unit", "systemd:a")):
+        made.resource(name, "g", type=kind)
+    made.assigned(1, "g")
+    return made
+
+
+def test_node_stops_only_what_it_has_started_and_only_asks_for_the_rest(cluster: Cluster) -> None:
+    found = resources_to_search(cluster.view, 2, ["route", "deleted"], 0.0)
+    assert list(found.items()) == [("route", True), ("deleted", True), ("link", False)]
+
+
+def test_owner_does_not_search_for_what_should_run_there(cluster: Cluster) -> None:
+    assert resources_to_search(cluster.view, 1, ["route"], 0.0) == {}
+
+
+def test_nothing_is_stopped_during_maintenance(cluster: Cluster) -> None:
+    maintenance = Maintenance(author="ann", reason="repair", until_s=100.0)
+    cluster.put(f"{keys.INTENT_GROUP}g", replace(cluster.view.intent("g"), maintenance=maintenance))
+    assert resources_to_search(cluster.view, 2, ["route"], 50.0)["route"] is False
+    assert resources_to_search(cluster.view, 2, ["route"], 150.0)["route"] is True
+
+
+def test_report_of_a_node_counts_only_while_the_resource_should_not_run_there(cluster: Cluster) -> None:
+    for node in (1, 2):
+        cluster.put(keys.fact(node, "types"), TypesFact(found={"link": "found", "deleted": "found"}))
+    assert [(spec.id, node) for spec, node, _ in found_elsewhere(cluster.view)] == [("link", 2)]

@@ -1,0 +1,298 @@
+"""The promises with real units and real agents, on three machines with systemd (decisions 0206 to 0208).
+
+Each test removes its group, and leaves all nodes up. Only the last one evicts a node.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import signal
+from collections.abc import Iterator
+
+import pytest
+from promises import check_one_owner
+from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
+from real_nodes.under_watch import until
+
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(240)]
+
+LIMIT_S = 60.0
+NODES = (1, 2, 3)
+SU_SCRIPT = """#!/bin/sh
+case $1 in
+  start) su - nobody -s /bin/sh -c 'setsid sleep 86431 >/dev/null 2>&1 &' ;;
+  stop) pkill -xf 'sleep 86431'; true ;;
+  status) pgrep -xf 'sleep 86431' || exit 3 ;;
+esac
+"""
+"""Starts its service as many agents do. `su -` asks systemd for a login session, with a control group of its own."""
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Lab]:
+    """Three nodes with systemd, which form a cluster."""
+    with with_systemd("services", 3) as made:
+        made.recipe(lambda _: None).bring_up()
+        yield made
+
+
+def shell(lab: Lab, node: int, command: str) -> str:
+    """Run a command on a machine. Return all that it prints."""
+    done = backends.run(lab.backend, lab.machine(node), ("sh", "-c", command), limit_s=LIMIT_S, capture=True)
+    return (done.stdout + done.stderr).strip()
+
+
+def install(lab: Lab, files: dict[str, str]) -> None:
+    """Write executable files on all machines. A name without a folder is a unit."""
+    paths = {name if "/" in name else f"/etc/systemd/system/{name}": text for name, text in files.items()}
+    writes = "; ".join(f"printf %s {shlex.quote(text)} >{path}; chmod +x {path}" for path, text in paths.items())
+    for node in NODES:
+        assert shell(lab, node, f"{writes}; systemctl daemon-reload") == ""
+
+
+def where(lab: Lab, condition: str, nodes: tuple[int, ...] = NODES) -> list[int]:
+    """Return the machines on which a command succeeds."""
+    return [node for node in nodes if shell(lab, node, f"({condition}) >/dev/null 2>&1 && echo yes") == "yes"]
+
+
+def check_only_on(lab: Lab, node: int, condition: str) -> None:
+    """Check that something of a group is on its owner, and nowhere else."""
+    found = where(lab, condition)
+    check_one_owner([f"{condition}: on node{other}, beside node{node}" for other in found if other != node])
+    assert found == [node]
+
+
+def cluster(lab: Lab, words: str, on: int = 1) -> str:
+    return quorate_output(lab, on, *shlex.split(words))
+
+
+def problems(lab: Lab) -> dict[str, str]:
+    return {one["code"]: one["what"] for one in shown(lab, "cluster", "status")["problems"]}
+
+
+def until_whole(lab: Lab) -> None:
+    until(
+        "all nodes are up and vote",
+        lambda: len(voters_up(lab)) == 3 and set(node_states(lab).values()) == {"up"},
+        LIMIT_S,
+    )
+
+
+@contextlib.contextmanager
+def group(lab: Lab, *resources: str) -> Iterator[None]:
+    """Run the group `g` on node3. Each resource is given as the words after `resource create`."""
+    until_whole(lab)
+    cluster(lab, "group create g --preferred node3")
+    try:
+        for words in resources:
+            cluster(lab, f"resource create {words} --group g")
+        cluster(lab, "group online g --wait")
+        yield
+    finally:
+        lab.heal()
+        if not lab.backend.is_on(lab.machine(3)):
+            lab.power_on(3)
+        cluster(lab, "group offline g --wait")
+        cluster(lab, "group delete g --force")
+
+
+# ---------------------------------------------------------------- units
+
+
+def test_postgresql_of_debian_is_refused_as_umbrella_and_moves_as_its_real_unit(lab: Lab) -> None:
+    version = shell(lab, 1, "ls /usr/lib/postgresql")
+    for node in NODES:
+        fresh = f"pg_dropcluster {version} main; pg_createcluster {version} main -- --no-sync"
+        shell(
+            lab,
+            node,
+            f"{fresh}; systemctl unmask postgresql; systemctl daemon-reload; systemctl start postgresql",
+        )
+    assert where(lab, "pg_isready") == [1, 2, 3]
+    with group(lab, f"db --type systemd:postgresql@{version}-main"):
+        refused = quorate(lab, 1, "resource", "create", "pg", "--group", "g", "--type", "systemd:postgresql")
+        assert f"only starts other units; use systemd:postgresql@{version}-main" in " ".join(refused.stderr.split())
+        assert refused.returncode == 2
+        cluster(lab, "group move g --to node2 --wait")
+        shell(lab, 1, "systemctl restart postgresql")  # as an upgrade of the package does
+        check_only_on(lab, 2, "pg_isready")
+
+
+def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: Lab) -> None:
+    unit = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=touch /run/tunnel\nExecStop=rm /run/tunnel\n"
+    install(lab, {"tunnel.service": unit})
+    with group(lab, "tunnel --type systemd:tunnel"):
+        assert "because it stays active without a process" in problems(lab)["unit_requires_proof"]
+        lab.cut(3, "others")
+        until(
+            "the unit has stopped on the node that is cut off", lambda: where(lab, "test -e /run/tunnel") == [], LIMIT_S
+        )
+        until("the group waits for a proof", lambda: "required_proof_missing" in problems(lab), LIMIT_S)
+        lab.heal()
+        until("the group runs again, without a reboot", lambda: len(where(lab, "test -e /run/tunnel")) == 1, LIMIT_S)
+
+
+def test_group_stays_if_the_stop_command_of_its_one_time_unit_fails(lab: Lab) -> None:
+    install(
+        lab,
+        {"stuck.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=touch /run/stuck\nExecStop=false\n"},
+    )
+    with group(lab, "stuck --type systemd:stuck"):
+        cluster(lab, "group move g --to node2")
+        until("the status names the stop", lambda: "resource_does_not_stop" in problems(lab), LIMIT_S)
+        assert "systemctl reset-failed stuck.service" in problems(lab)["resource_does_not_stop"]
+        check_only_on(lab, 3, "test -e /run/stuck")
+        shell(lab, 2, "sed -i s/false/true/ /etc/systemd/system/stuck.service; systemctl daemon-reload")
+        shell(lab, 3, "rm /run/stuck; systemctl reset-failed stuck")
+        until("the move ends", lambda: where(lab, "test -e /run/stuck") == [2], LIMIT_S)
+
+
+def test_socket_and_companion_of_a_unit_move_with_it_and_start_nowhere_else(lab: Lab) -> None:
+    enabled = "[Install]\nWantedBy=multi-user.target\n"
+    units = {
+        "shop.service": f"[Unit]\nWants=shop-worker.service\n[Service]\nExecStart=sleep 86421\n{enabled}",
+        "shop-worker.service": "[Unit]\nPartOf=shop.service\n[Service]\nExecStart=sleep 86422\n",
+        "shop.socket": f"[Socket]\nListenStream=8421\n{enabled}",
+    }
+    install(lab, units)
+    for node in NODES:
+        shell(lab, node, "systemctl enable --now shop.socket shop")
+    with group(lab, "shop --type systemd:shop"):
+        cluster(lab, "group move g --to node2 --wait")
+        shell(lab, 1, "systemctl start shop.socket shop")  # as the next boot does
+        for name in units:
+            check_only_on(lab, 2, f"systemctl is-active {name}")
+    for node in NODES:
+        shell(lab, node, "systemctl disable shop.socket shop")
+
+
+@pytest.mark.soak
+def test_unit_runs_on_while_systemd_replaces_itself_and_fails_if_its_clean_up_hangs(lab: Lab) -> None:
+    program = """sh -c '(trap "" TERM; exec sleep 86424) & exec sleep 86423'"""
+    stop = "pkill -9 -xf 'sleep 86424' -P $MAINPID"
+    install(lab, {"tough.service": f"[Service]\nExecStart={program}\nExecStop=-{stop}\nTimeoutStopSec=infinity\n"})
+    with group(lab, "tough --type systemd:tough --is-alive-poll-interval-ms 20"):
+        first = shell(lab, 3, "pgrep -xf 'sleep 86423'")
+        shell(lab, 3, "for n in $(seq 15); do systemctl daemon-reexec; done")
+        assert shell(lab, 3, "pgrep -xf 'sleep 86423'") == first
+        shell(lab, 3, f"kill -9 {first}")
+        until("the unit runs again", lambda: shell(lab, 3, "pgrep -xf 'sleep 86423'") not in {"", first}, LIMIT_S)
+        assert shell(lab, 3, "pgrep -cxf 'sleep 86424'") == "1"
+
+
+# ---------------------------------------------------------------- agents, scripts and checks
+
+
+def test_agent_writes_a_true_pid_file_and_a_check_sees_the_machine(lab: Lab) -> None:
+    check = "--health-check 'command:/usr/bin/killall -0 systemd-journald' --health-check-user root"
+    with group(lab, f"web --type ocf:heartbeat:nginx --set configfile=/etc/nginx/nginx.conf {check}"):
+        master = shell(lab, 3, "cat /run/nginx.pid")
+        assert shell(lab, 3, "pgrep -f '^nginx: master'") == master
+        shell(lab, 3, "mv /var/log/nginx/access.log /tmp; nginx -s reopen")  # as logrotate does
+        until("nginx has a new log", lambda: where(lab, "test -e /var/log/nginx/access.log", (3,)) == [3], LIMIT_S)
+        assert "signal process started" in shell(lab, 3, "nginx -s reload; tail /var/log/nginx/error.log")
+        assert not [code for code in problems(lab) if "health" in code]
+
+
+def processes(lab: Lab, *words: bytes) -> list[int]:
+    """Return the processes of node3 whose command line begins with one of these words, as this computer sees them."""
+    found = []
+    for pid in lab.backend.processes(lab.machine(3)):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as file:  # noqa: PTH123 - no path of ours
+            line = file.read()
+            found += [pid] if any(word in line for word in words) else []
+    return found
+
+
+SENTINEL, HOST, HELPER, GUARD = b"node.sentinel", b"quorate.resource_host", b"process.helper", b"quorate-sandbox"
+KILL, STOP = signal.SIGKILL, signal.SIGSTOP
+
+
+@pytest.mark.parametrize(
+    "signals",
+    [
+        pytest.param({SENTINEL: KILL, HOST: KILL, HELPER: KILL, GUARD: KILL}, id="systemd"),
+        pytest.param({SENTINEL: STOP, HELPER: KILL, HOST: KILL}, id="guard"),
+        pytest.param({GUARD: KILL, HELPER: KILL, HOST: KILL}, id="sentinel"),
+        pytest.param({SENTINEL: STOP, HOST: STOP, GUARD: STOP}, id="helper", marks=pytest.mark.soak),
+        pytest.param({SENTINEL: STOP, HELPER: STOP, GUARD: STOP}, id="host", marks=pytest.mark.soak),
+    ],
+)
+def test_service_that_was_started_with_su_is_ended_by_one_survivor(lab: Lab, signals: dict[bytes, int]) -> None:
+    install(lab, {"/usr/local/bin/with-su": SU_SCRIPT})
+    assert "session-" in shell(lab, 3, "systemd-run -qP su - nobody -s /bin/sh -c 'cat /proc/self/cgroup'")
+    with group(lab, "daemon --type generic_script --set script=/usr/local/bin/with-su --set user=root"):
+        assert "/quorate.service/" in shell(lab, 3, "cat /proc/$(pgrep -xf 'sleep 86431')/cgroup")
+        (daemon,) = processes(lab, b"sleep\x0086431")
+        targets = {pid: number for word, number in signals.items() for pid in processes(lab, word)}
+        assert all(processes(lab, word) for word in signals)
+        for pid in targets:
+            os.kill(pid, STOP)  # so that none of them reacts to the end of another one
+        for pid, number in targets.items():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        try:
+            until(
+                "the daemon runs anew",
+                lambda: (
+                    bool(where(lab, "pgrep -xf 'sleep 86431'", (1, 2)))
+                    or bool(set(processes(lab, b"sleep\x0086431")) - {daemon})
+                ),
+                LIMIT_S,
+            )
+            check_one_owner({daemon}.intersection(processes(lab, b"sleep\x0086431")))
+        finally:
+            for pid in targets:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGCONT)
+
+
+def test_node_that_returns_stops_what_its_agents_have_left_and_reports_the_rest(lab: Lab) -> None:
+    link = "test -L /etc/expire"
+    with group(lab, "link --type ocf:heartbeat:symlink --set link=/etc/expire --set target=/etc/hostname"):
+        lab.power_off(3)
+        until("node3 is down", lambda: node_states(lab).get("node3") == "down", LIMIT_S)
+        cluster(lab, "group set g preferred_owners=node1")  # so that the group does not return
+        cluster(lab, "node confirm-off node3 --yes")
+        until("the group has moved", lambda: len(where(lab, link, (1, 2))) == 1, LIMIT_S)
+        cluster(lab, "group maintenance g --reason repair")
+        lab.power_on(3)
+        until("the link is reported", lambda: "on node3" in problems(lab).get("resource_found_elsewhere", ""), LIMIT_S)
+        assert where(lab, link, (3,)) == [3], "nothing is stopped during maintenance"
+        cluster(lab, "group maintenance g --off")
+        until("the link is removed", lambda: where(lab, link, (3,)) == [], LIMIT_S)
+        until("the report ends", lambda: "resource_found_elsewhere" not in problems(lab), LIMIT_S)
+
+        shell(lab, 3, "ln -s /etc/hostname /etc/by-hand")
+        values = "--set link=/etc/by-hand --set target=/etc/hostname"
+        cluster(lab, f"resource create other --group g --type ocf:heartbeat:symlink {values}")
+        until("the link is reported", lambda: "other" in problems(lab).get("resource_found_elsewhere", ""), LIMIT_S)
+        assert where(lab, "test -L /etc/by-hand", (3,)) == [3], "the cluster has not made this link"
+
+
+def test_group_of_an_agent_moves_only_after_its_stop_if_its_resource_host_dies(lab: Lab) -> None:
+    words = "link --type ocf:heartbeat:symlink --set link=/etc/crash --set target=/etc/hostname --restart-threshold 0"
+    with group(lab, words):
+        lab.kill(3, ["host"])
+        until("the group has moved", lambda: bool(where(lab, "test -L /etc/crash", (1, 2))), LIMIT_S)
+        check_one_owner(where(lab, "test -L /etc/crash", (3,)))
+
+
+def test_evicted_machine_does_not_start_the_service_of_the_cluster_at_boot(lab: Lab) -> None:
+    install(lab, {"queue.service": "[Service]\nExecStart=sleep 86441\n[Install]\nWantedBy=multi-user.target\n"})
+    shell(lab, 2, "systemctl enable queue")
+    with group(lab, "queue --type systemd:queue"):
+        evicted = quorate(lab, 1, "node", "evict", "node2", "--wait")
+        assert "node2 will not start queue.service" in evicted.stdout + evicted.stderr
+        until("node2 has left", lambda: where(lab, "test -e /var/lib/quorate/identity.json", (2,)) == [], LIMIT_S)
+        lab.power_off(2)
+        lab.power_on(2, None)
+        check_only_on(lab, 3, "systemctl is-active queue")
+        state = " ".join(shell(lab, 2, "quorate node state").split())
+        shell(lab, 2, f"{state.partition('should run here:')[2].replace('sudo', '')}; systemctl start queue")
+        assert shell(lab, 2, "systemctl is-active queue") == "active"
