@@ -3,200 +3,49 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 import pwd
 import random
 import shutil
 import signal
-import tempfile
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Final
 
 import pytest
 from own_user import OWN_USER
 from promises import check_nothing_lost
-from real_nodes.hosted_processes import hosted_processes
+from real_nodes.postgresql_replicas import (
+    LIMIT_S,
+    PORT,
+    Replicas,
+    Writers,
+    ask,
+    at,
+    change,
+    execute,
+    fill,
+    lines_of,
+    postgresql,
+    readers_of,
+    three_replicas,
+    watch_until,
+)
 
 from quorate.cli.property_values import given_properties
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
 from quorate.resources.postgresql.main_process import main_process
 from quorate.resources.postgresql.manifest import MANIFEST
-from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server import PROGRAMS
 from quorate.resources.postgresql.session import QueryFailed
-from quorate.sdk.memory import MemoryContext, World
-from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition
+from quorate.sdk.memory import MemoryContext
+from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
-
-PORT: Final = 20_000 + os.getpid() % 10_000  # two clones of the project can run this file at the same time
-SECRETS: Final = {"replication_password": "it's a \\ : $word"}
-LIMIT_S: Final = 20.0
-
-
-def postgresql(node: int, folder: Path, **properties: PropertyValue) -> Postgresql:
-    given: dict[str, PropertyValue] = {
-        "data_folder": str(folder / f"n{node}"),
-        "port": PORT,
-        "listen_addresses": [f"127.0.0.{node}"],
-        "access": ["host all all 127.0.0.0/8 trust"],
-        "settings": ["shared_buffers=16MB"],
-        "preload": ["pg_stat_statements"],
-        **properties,
-    }
-    context = MemoryContext(complete_properties(MANIFEST, given, sealed=SECRETS), World(), SECRETS)
-    context.resource_id, context.node = f"test-{os.getpid()}-{node}", f"n{node}"
-    return Postgresql(context)
-
-
-class Replicas:
-    """Three nodes with a replica each, numbered from 1."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self._nodes: dict[int, Postgresql] = {}
-        self._end = contextlib.ExitStack()
-
-    def __getitem__(self, node: int) -> Postgresql:
-        return self._nodes[node]
-
-    async def open(self) -> None:
-        for number in (1, 2, 3):
-            replica = self._nodes[number] = postgresql(number, self.folder)
-            own = self.folder / f"host{number}"
-            own.mkdir()
-            processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))  # type: ignore[misc]
-            replica.context.processes = self._end.enter_context(processes)  # type: ignore[misc]
-            await replica.open()
-
-    async def close(self) -> None:
-        for replica in self._nodes.values():
-            await replica.offline()  # a server that is killed leaves shared memory, which its next start removes
-            await replica.deleted()
-        self._end.close()
-
-    async def promote(self, node: int, generation: int, *members: int) -> None:
-        """Bring a replica online as primary, while the others begin to follow it."""
-        names = tuple(f"n{member}" for member in members)
-        self[node].promotion = Promotion(generation, names, 1 if members else 0)
-        await asyncio.gather(self[node].online(), *(self[member].stand_by(at(node)) for member in members))
-
-    async def sealed_positions(self, *nodes: int) -> dict[int, ReplicaPosition]:
-        """Seal these replicas, and return their positions."""
-        found = {}
-        for node in nodes:
-            await self[node].seal()
-            position = await self[node].position()
-            assert position is not None
-            found[node] = position
-        return found
-
-
-def at(node: int) -> Replica:
-    return Replica(f"n{node}", f"127.0.0.{node}")
-
-
-class Writers:
-    """Clients that write one row after the other, and record which rows were acknowledged."""
-
-    def __init__(self, count: int = 4) -> None:
-        self.acknowledged: set[int] = set()
-        self._count = count
-        self._next = 0
-        self._tasks: list[asyncio.Task[None]] = []
-        self._more = asyncio.Event()
-
-    def start(self, node: int) -> None:
-        self._tasks = [asyncio.create_task(self._write(node)) for _ in range(self._count)]
-
-    async def _write(self, node: int) -> None:
-        words = (*psql(node), "-v", "ON_ERROR_STOP=1")
-        pipe = asyncio.subprocess.PIPE
-        client = await asyncio.create_subprocess_exec(*words, stdin=pipe, stdout=pipe, stderr=pipe)
-        assert client.stdin is not None
-        assert client.stdout is not None
-        try:
-            while True:
-                self._next += 1
-                row = self._next
-                client.stdin.write(f"INSERT INTO written VALUES ({row});\n".encode())
-                if await client.stdout.readline() != b"INSERT 0 1\n":
-                    return
-                self.acknowledged.add(row)
-                self._more.set()
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                client.kill()
-            await client.communicate()
-
-    async def more(self, rows: int = 20) -> None:
-        """Wait until more rows were acknowledged."""
-        wanted = len(self.acknowledged) + rows
-        async with asyncio.timeout(LIMIT_S):
-            while len(self.acknowledged) < wanted:
-                self._more.clear()
-                await self._more.wait()
-
-    async def stop(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-
-    async def lost(self, node: int) -> set[int]:
-        """Return the acknowledged rows that a primary does not have."""
-        acknowledged = set(self.acknowledged)
-        rows = await ask(node, "SELECT * FROM written")
-        return acknowledged - {int(row) for row in rows.split()}
-
-
-def lines_of(replica: Postgresql) -> str:
-    """Return what the type has written to the cluster log."""
-    return "\n".join(replica.context.lines)  # type: ignore[attr-defined]
-
-
-def psql(node: int) -> tuple[str, ...]:
-    return (f"{PROGRAMS}/psql", "-XAt", f"host=127.0.0.{node} port={PORT} user=postgres dbname=postgres")
-
-
-async def readers_of(replica: Postgresql) -> bool:
-    """Return True if a client reads from this replica."""
-    return bool(await replica._server.query("SELECT FROM pg_stat_activity WHERE query LIKE '%sleep(1000)%written'"))
-
-
-def fill(file: Path) -> None:
-    """Write to a file until its disk is full."""
-    with contextlib.suppress(OSError), file.open("wb") as opened:
-        while True:
-            opened.write(bytes(1 << 20))
-
-
-async def execute(*words: str) -> None:
-    """Run a program, which must succeed."""
-    assert await (await asyncio.create_subprocess_exec(*words)).wait() == 0
-
-
-async def ask(node: int, statement: str) -> str:
-    """Return the answer to a client, also if it is an error."""
-    pipe, both = asyncio.subprocess.PIPE, asyncio.subprocess.STDOUT
-    client = await asyncio.create_subprocess_exec(*psql(node), "-c", statement, stdout=pipe, stderr=both)
-    return (await client.communicate())[0].decode()
 
 
 @pytest.fixture
 async def replicas() -> AsyncIterator[Replicas]:
-    # The servers write in memory, because a test of the disk would take most of the time.
-    folder = tempfile.mkdtemp(dir="/dev/shm")
-    os.chmod(folder, 0o755)  # noqa: PTH101 - no method of a path in a coroutine
-    opened = Replicas(Path(folder))
-    try:
-        await opened.open()
+    async with three_replicas() as opened:
         yield opened
-    finally:
-        await opened.close()
-        shutil.rmtree(folder)
 
 
 async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path) -> None:
@@ -363,14 +212,10 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await writers.more()
     assert await replicas[newest].fits()
 
-    # Somebody turns replication off behind the back of the cluster. This lasts until the next start.
     await writers.stop()
-    await ask(1, "ALTER SYSTEM SET synchronous_standby_names = ''")
-    await ask(1, "SELECT pg_reload_conf()")
-    while "ALTER SYSTEM has synchronous_standby_names" not in lines_of(first):
-        assert await first.is_alive()
 
-    # After a crash of its processes, the primary continues its generation.
+    # After a crash of its processes, the primary continues its generation, with the setting of the cluster.
+    await ask(1, "ALTER SYSTEM SET synchronous_standby_names = ''")
     await first.terminate()
     await first.online()
     assert "ANY 1" in await ask(1, "SHOW synchronous_standby_names")
@@ -409,21 +254,6 @@ async def test_rebuilt_standby_keeps_no_entries_of_its_own_in_the_present_genera
     await second.rebuild(at(1))
     await ask(1, "CREATE TABLE after AS SELECT 'arrived'")
     await watch_until(second, 2, "SELECT * FROM after", "arrived")
-
-
-def change(replica: Postgresql, password: str, **properties: PropertyValue) -> None:
-    """Change properties and the password, as the resource host does."""
-    assert isinstance(replica.context, MemoryContext)
-    replica.context.properties = {**replica.context.properties, **properties}
-    replica.context.secrets = {"replication_password": password}
-
-
-async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:
-    """Ask a standby what the resource host asks it, until a client gets this answer from the node."""
-    async with asyncio.timeout(3 * LIMIT_S):
-        while answer not in await ask(node, statement):
-            await replica.position()
-            assert await replica.fits()
 
 
 @pytest.mark.root

@@ -78,6 +78,8 @@ class HostedReplica:
         """The position since which `_setting` is in force. None if no primary runs here."""
         self._last_report: ReplicaReport | None = None
         self._failures, self._problem = 0, ""
+        self._troubled_reports = 0
+        """How many reports in a row have found a problem."""
         self._is_not_followed = False
         self._task = asyncio.create_task(self._run(), name=f"replica {resource_id}")
 
@@ -190,9 +192,11 @@ class HostedReplica:
                 followers = dict(await self._calls.call("followers", self._type.followers))
             if self._changed.is_set():
                 return  # the next report follows at once
+            trouble = self._type.problem()
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._host.replica_failed("position", problem)
-            position, fits, followers = None, True, {}
+            position, fits, followers, trouble = None, True, {}, readable(problem)
+        self._troubled_reports = self._troubled_reports + 1 if trouble else 0
         if position is not None and self._remembered.complete:
             self._remember(replace(self._remembered, data=position.data))
         self._last_report = ReplicaReport(
@@ -207,7 +211,7 @@ class HostedReplica:
             order=self._order,
             since=self._since if primary else None,
             followers=followers,
-            problem=self._problem,
+            problem=self._problem or (trouble if self._troubled_reports >= FAILURES_REPORTED else ""),
             is_not_followed=self._is_not_followed,
         )
         self._host.report_replica(self._last_report)

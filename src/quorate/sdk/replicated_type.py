@@ -139,6 +139,14 @@ class ReplicatedType(ResourceType):
         The positions are like `ReplicaPosition.order`. The host asks only the primary.
         """
 
+    def problem(self) -> str:
+        """Return what people must know about this replica, or an empty text. Use only what earlier calls have found.
+
+        Examples are why the replica does not know its position, or a setting that lets the primary lose changes. The
+        host asks every second. If a problem lasts some seconds, the status of the cluster shows it.
+        """
+        return ""
+
     @abstractmethod
     async def rebuild(self, primary: Replica) -> None:
         """Replace the data of this replica by those of `primary`, and stand by.

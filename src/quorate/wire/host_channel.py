@@ -310,7 +310,7 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     """The position since which the primary acknowledges changes by `members` and `copies`. None: no primary runs."""
     followers: dict[str, tuple[int, ...]] = {}
     problem: str = ""
-    """Why the present step of the replica has failed, and is tried again. Empty if it has not failed."""
+    """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
     is_not_followed: bool = False
     """True if the last start as primary has failed, because its members did not follow."""
 

@@ -532,7 +532,7 @@ def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
     cluster = WithoutFolder()
     cluster.run()
     found = explain_group(cluster.view, "g", decision_time_at(cluster.view, cluster.wall_s(), {}, {}))
-    assert "the replica of resource r on node n1 fails: no such folder" in found.why_not_running
+    assert "the replica of resource r on node n1 has a problem: no such folder" in found.why_not_running
 
 
 def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it_starts() -> None:

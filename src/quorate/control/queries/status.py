@@ -176,7 +176,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
 
 
 def _replica_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning for each replica that fails again and again."""
+    """Return a warning for each replica that has a lasting problem."""
     specs = [view.resources[resource].record for resource in sorted(view.replicas.keys() & view.resources.keys())]
     return [
         warning("replica_fails", where=f"resource.{spec.name}", resource=spec.name, node=node_name(view, node), why=why)

@@ -145,8 +145,10 @@ def _obstacles(
         return ["the desired state of the group is offline"], [f"quorate group online {name!r}"]
     for spec in members.values():
         for node, problem in failing_replicas(view, spec):
-            sentences.append(f"the replica of resource {spec.name} on {node_title(view, node)} fails: {problem}")
-            remedies.append("correct the cause for which the replica fails; its node tries again every second")
+            sentences.append(
+                f"the replica of resource {spec.name} on {node_title(view, node)} has a problem: {problem}"
+            )
+            remedies.append("correct the problem of the replica; its node checks again every second")
     if view.authority.coordinator is None:
         sentences.append("the cluster has no coordinator, so it cannot start or move groups")
         remedies.append(steps_to_get_coordinator(view, placement_state.wall_s))

@@ -41,7 +41,7 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
 
 
 def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
-    """Return each node whose replica of a resource fails again and again, with the reason."""
+    """Return each node whose replica of a resource has a lasting problem, with this problem."""
     facts = sorted(present_facts(view, spec.id).items())
     return tuple((node, fact.problem) for node, fact in facts if fact.problem and has_replica(view, spec, node))
 
@@ -73,4 +73,6 @@ def _acknowledged(view: ClusterView, spec: ResourceSpec, now: Assignment, settin
         return f"{owner} acknowledges changes before the other nodes have them"
     names = [node_name(view, node) for node in setting.members]
     others = names[0] if len(names) == 1 else f"{setting.copies} of {', '.join(names)}"
-    return f"each change is on {owner} and on {others} before it is acknowledged"
+    promise = f"each change is on {owner} and on {others} before it is acknowledged"
+    problem = dict(failing_replicas(view, spec)).get(now.owner)
+    return f"{promise}, but the primary has a problem: {problem}" if problem else promise

@@ -29,7 +29,7 @@ class ReplicaState(LocalValue):
     followers: Mapping[int, Position] = {}
     """The position of each replica that follows this primary, by node."""
     problem: str = ""
-    """Why the present step of the replica has failed, and is tried again. Empty if it has not failed."""
+    """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
     is_not_followed: bool = False
     """True if the last start as primary has failed, because its members did not follow."""
 

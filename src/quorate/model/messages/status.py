@@ -110,9 +110,10 @@ PROBLEMS: Final[Messages] = {
         remedy="see what happens if it fails again: quorate explain resource {resource!q}",
     ),
     "replica_fails": Message(
-        "the replica of resource {resource} on {node!n} fails: {why}",
-        cause="The node cannot create the data, copy them from the primary, or follow the primary.",
-        remedy="correct the cause on {node!n}; the node tries again every second",
+        "the replica of resource {resource} on {node!n} has a problem: {why}",
+        cause="The node cannot create the data, copy them, follow the primary or say what it has. Or a setting of the "
+        "database lets the primary lose changes.",
+        remedy="correct the cause; {node!n} checks again every second",
     ),
     "group_waits_for_restart": Message(
         "group {group} has failed{why:[: REASON]}. It is restarted at {at}",

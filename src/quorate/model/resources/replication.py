@@ -106,7 +106,7 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
     problem: str = ""
-    """Why the present step of the replica has failed, and is tried again. Empty if it has not failed."""
+    """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
 
     @property
     def counts(self) -> bool:

@@ -10,11 +10,12 @@ import functools
 import hashlib
 import hmac
 import unicodedata
+from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import FIXED
+from quorate.resources.postgresql.own_settings import FIXED, LOCAL_SESSION, SESSION
 from quorate.sdk.replicated_type import Replica
 
 ROLE: Final = "quorate_replication"
@@ -28,6 +29,8 @@ OWN_NAMES: Final = "quorate"
 """The list in USER_NAMES with the users of the node that may log in as administrator of the database."""
 PASSWORD: Final = "password"  # noqa: S105 - the name of a file
 
+CHANGING: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
+"""The settings in the file REPLICATION."""
 NOBODY: Final = '"no standby"'
 """A setting under which no change is acknowledged, because no node can have this name."""
 
@@ -88,12 +91,14 @@ def main_file(settings: Settings, folder: str) -> str:
 
 def replication_file(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> str:
     """Return the text of the file with the settings that change while PostgreSQL runs."""
+    values = replication_values(setting, settings, folder, node)
+    return "".join(f"{name} = {_quoted(value)}\n" for name, value in zip(CHANGING, values, strict=True))
+
+
+def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
+    """Return the value of each setting in CHANGING."""
     source = connection(setting.primary, settings, folder, node) if setting.primary else ""
-    return (
-        f"quorate.setting = '{setting.number}'\n"
-        f"synchronous_standby_names = {_quoted(setting.acknowledged_by)}\n"
-        f"primary_conninfo = {_quoted(source)}\n"
-    )
+    return str(setting.number), setting.acknowledged_by, source
 
 
 def access_file(settings: Settings, *, admits_clients: bool) -> str:
@@ -133,8 +138,20 @@ def connection(primary: Replica, settings: Settings, folder: str, name: str, pas
         "connect_timeout": "5",
         **({"password": password} if password else {}),
     }
+    return _connection(values, SESSION)
+
+
+def local_connection(settings: Settings, folder: str) -> str:
+    """Return how the resource reaches its own server, as administrator."""
+    values = {"host": folder, "port": str(settings.port), "user": settings.user, "dbname": "postgres"}
+    return _connection(values, LOCAL_SESSION)
+
+
+def _connection(values: Mapping[str, str], session: Mapping[str, str]) -> str:
+    options = " ".join("--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in session.items())
     return " ".join(
-        "{}='{}'".format(key, value.replace("\\", "\\\\").replace("'", "\\'")) for key, value in values.items()
+        "{}='{}'".format(key, value.replace("\\", "\\\\").replace("'", "\\'"))
+        for key, value in {**values, "options": options}.items()
     )
 
 

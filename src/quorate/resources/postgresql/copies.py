@@ -12,7 +12,7 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
 from quorate.resources.postgresql.server import PROGRAMS, Server, replication_password
-from quorate.resources.postgresql.session import QueryFailed, Row, Session
+from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_SESSION, FINGERPRINT
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
@@ -30,6 +30,8 @@ class Copies:
     """Gets data from the primary for one replica."""
 
     def __init__(self, context: Context, folders: Folders, server: Server) -> None:
+        self.refusal = ""
+        """Why the primary has refused the last question. Empty if it has answered, or if it does not run."""
         self._context = context
         self._folders = folders
         self._server = server
@@ -37,9 +39,13 @@ class Copies:
     async def ask(self, primary: Replica) -> PrimaryState | None:
         """Ask a primary what it has. Return None if it does not answer, or if it does not become primary soon."""
         try:
-            return read_primary(await self._ask(primary, AWAIT_PROMOTION, PRIMARY_QUERY, limit_s=ASK_LIMIT_S))
-        except QueryFailed:
+            rows = await self._ask(primary, AWAIT_PROMOTION, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
+        except QueryFailed as problem:
+            is_refused = isinstance(problem, QueryRefused)
+            self.refusal = f"the primary on {primary.node} refuses this replica: {problem}" if is_refused else ""
             return None
+        self.refusal = ""
+        return read_primary(rows)
 
     async def has_other_properties(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary answers at the wanted port, and runs with other properties than this replica."""

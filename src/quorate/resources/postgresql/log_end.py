@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import Final
 
 from quorate.resources.postgresql.positions import (
@@ -15,8 +16,8 @@ from quorate.resources.postgresql.positions import (
     read_state,
 )
 from quorate.resources.postgresql.server import TELLS_TIMELINE, Server
-from quorate.resources.postgresql.session import QueryFailed
-from quorate.resources.postgresql.statements import newest_file
+from quorate.resources.postgresql.session import QueryFailed, QueryRefused
+from quorate.resources.postgresql.statements import RELEASE_REPLAY, newest_file
 from quorate.sdk.replicated_type import ReplicaPosition
 
 LIMIT_S: Final = 1.0
@@ -28,15 +29,21 @@ class ServerLog:
     """The log of a running server."""
 
     def __init__(self, server: Server) -> None:
+        self.refusal = ""
+        """Why the server has refused the last question. Empty if it has answered, or if it is only starting."""
         self._server = server
 
     async def state(self, *, standby: bool = False) -> LogState | None:
         """Return what a primary or a standby says about its log, or None if it does not answer."""
         identity, kind = (STANDBY_IDENTITY, TELLS_TIMELINE) if standby else (PRIMARY_IDENTITY, "")
         try:
-            return read_state(await self._server.query(STATE_QUERY, identity, kind=kind))
-        except QueryFailed:
+            rows = await self._server.query(STATE_QUERY, identity, kind=kind)
+        except QueryFailed as problem:
+            is_refused = isinstance(problem, QueryRefused)
+            self.refusal = f"PostgreSQL does not say what it has: {problem}" if is_refused else ""
             return None
+        self.refusal = ""
+        return read_state(rows)
 
     async def end_of_primary(self) -> ReplicaPosition | None:
         """Return the end of an entry that is on the disk. Normally the newest one is written after a moment."""
@@ -54,13 +61,19 @@ class ServerLog:
     async def end_of_standby(self, *, follows: bool) -> LogState | None:
         """Return the state of a standby when it has applied everything on its disk.
 
-        If it follows a primary, it may have more. Return None if that takes too long.
+        If it follows a primary, it may have more. Otherwise a failover may wait for it, so readers must give way.
+        Return None if that takes too long.
         """
         deadline_s = asyncio.get_running_loop().time() + LIMIT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state(standby=True)
             if state is not None and state.is_standby and await self._is_end(state, follows=follows):
                 return state
+            if self.refusal:
+                return None
+            if state is not None and not follows:
+                with contextlib.suppress(QueryFailed):
+                    await self._server.query(RELEASE_REPLAY)
             await asyncio.sleep(INTERVAL_S)
         return None
 

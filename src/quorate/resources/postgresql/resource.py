@@ -20,18 +20,20 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import acknowledged_by, password_check
+from quorate.resources.postgresql.configuration import password_check
 from quorate.resources.postgresql.copies import EMPTY, Copies
 from quorate.resources.postgresql.folders import Folders, data_version, wrong_version
 from quorate.resources.postgresql.full_disk import FullDisk
+from quorate.resources.postgresql.history import HistoryArchive, file_name
 from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
+from quorate.resources.postgresql.members import Members
 from quorate.resources.postgresql.server import PROGRAMS, TELLS_TIMELINE, VERSION, Server, replication_password
-from quorate.resources.postgresql.session import QueryFailed, Row
+from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.program_checks import check_program
 from quorate.sdk.overriding import override
-from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicaPosition, ReplicatedType
+from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
     CannotComeOnlineHere,
@@ -39,10 +41,6 @@ from quorate.sdk.resource_type import (
     ResourceProblem,
 )
 
-MEMBERS_LIMIT_S: Final = 60.0
-"""The longest time in which the members must get the first change of a new primary."""
-CONNECT_LIMIT_S: Final = 5.0
-"""The longest time in which a new primary waits while too few members are connected to it."""
 READY_LIMIT_S: Final = 2.0
 """How long `stand_by` waits for the server and for the primary. What takes longer goes on afterwards."""
 QUICK_LIMIT_S: Final = 2.0
@@ -85,6 +83,7 @@ class Postgresql(ReplicatedType):
         self._folders = Folders(self.context.resource_id)
         self._server = Server(self.context, self.read_settings(Settings), self._folders.run, self._on_end)
         self._setting = LoadedSetting(self.context, self._folders, self._server)
+        self._members = Members(self.context, self._server, self._setting)
         self._log = ServerLog(self._server)
         self._copies = Copies(self.context, self._folders, self._server)
         self._disk = FullDisk(self.context, self._folders, self._server)
@@ -96,7 +95,7 @@ class Postgresql(ReplicatedType):
         """True if the replica had no data when it was sealed. They can return, for example with their disk."""
         self._sealed_at: ReplicaPosition | None = None
         """The position of a sealed replica, which cannot change."""
-        self._weak_commits: list[Row] = []
+        self._primary_problem = self._start_problem = ""
         self._followed: Replica | None = None
         """The replica that this one should follow. It follows only if the other one can continue its data."""
         self._fits = True
@@ -246,6 +245,8 @@ class Postgresql(ReplicatedType):
             return None
         if self._misses_data and not self._server.running:
             await self.seal()
+        if self._stands_by and not self._server.running:
+            self._start_problem = f"the standby has ended: {await self._server.why_not_started()}"
         if self._stands_by and self._server.running and (reason := await self._reason_to_stop()):
             self.context.log(f"stopping the standby, because {reason}")
             self._sealed_at = None
@@ -258,7 +259,7 @@ class Postgresql(ReplicatedType):
             try:
                 await self.stand_by(self._followed)
             except ResourceProblem as problem:
-                self.context.log(f"the replica cannot be started again: {problem}", level="warning")
+                self._start_problem = f"the standby cannot be started again: {problem}"
             return None
         if self._sealed_at is None and (await self._folders.look(self._server.settings)).usable:
             return await self._stopped_position()
@@ -267,7 +268,7 @@ class Postgresql(ReplicatedType):
     async def _reason_to_stop(self) -> str:
         """Return why the running standby must start again, or an empty text.
 
-        Changed properties wait for the primary. So a value with which no server can start does not end the standbys.
+        A standby that works waits for the primary before it uses changed properties. So a wrong value does not end it.
         """
         if not (await self._folders.look(self._server.settings)).usable:
             return "its data are missing"  # PostgreSQL itself notices that only after a minute
@@ -275,9 +276,13 @@ class Postgresql(ReplicatedType):
         is_changed = self._setting.needs_restart(wanted)
         if is_changed and primary is not None and await self._copies.has_other_properties(primary, wanted):
             return "the primary uses changed properties"
+        if is_changed and self._log.refusal:
+            return "it does not answer, and its properties have changed"
         if self._sealed_at is None and await self._server.needs_higher_limits():
             return "its log needs higher limits, such as max_connections"
-        return ""
+        with contextlib.suppress(QueryFailed):
+            await self._setting.check()
+        return "ALTER SYSTEM has changed its replication settings" if self._setting.was_overridden else ""
 
     async def _stopped_position(self) -> ReplicaPosition | None:
         try:
@@ -289,7 +294,7 @@ class Postgresql(ReplicatedType):
         state = await self._log.end_of_standby(follows=self._setting.current.primary is not None)
         if state is None:
             return None
-        self._streams = state.streams
+        self._streams, self._start_problem = state.streams, ""
         self._sealed_at = state.position if self._is_sealed else None
         return state.position
 
@@ -310,7 +315,7 @@ class Postgresql(ReplicatedType):
             if self._server.raised_limits:  # only a server that starts as primary can lower them
                 await self.offline()
                 end = await self._promote(promotion.generation, await self._start_as(promotion))
-            await self._admit_clients(promotion.members, promotion.copies, end)
+            await self._members.admit_clients(promotion.members, promotion.copies, end)
         except QueryFailed as problem:
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
 
@@ -339,12 +344,13 @@ class Postgresql(ReplicatedType):
 
     async def _promote(self, generation: int, former: int) -> int:
         """Promote the server, which acknowledges nothing yet. Return the end of a change of the new generation."""
-        self._is_primary, self._stands_by, self._followed = True, False, None
+        self._is_primary, self._stands_by, self._followed, self._primary_problem = True, False, None, ""
+        self._history = HistoryArchive(self.context, self._server, generation)
         if former > generation:
             raise CannotComeOnlineAnywhere(
                 f"the database has the timeline {former}, so the generation {generation} is too low"
             )
-        if unused := [f"{number:08X}.history" for number in range(former + 1, generation)]:
+        if unused := [file_name(number) for number in range(former + 1, generation)]:
             # PostgreSQL takes the first number that has no such file.
             folder = f"{self._server.settings.data_folder}/pg_wal"
             await self._server.run("/bin/sh", "-c", 'cd "$1" && shift && touch "$@"', "sh", folder, *unused)
@@ -352,44 +358,15 @@ class Postgresql(ReplicatedType):
         check = password_check(await replication_password(self.context), salt)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas
         return await self._setting.hold_back(
-            statements.END_READERS, statements.promote(generation), *statements.prepare_role(check)
+            statements.END_READERS, statements.promote(generation), *statements.prepare_role(check, generation)
         )
-
-    async def _admit_clients(self, members: tuple[str, ...], copies: int, end: int) -> None:
-        """Admit clients when enough members have the log up to `end`."""
-        await self._wait_for_members(members, copies, end)
-        real = replace(self._setting.current, acknowledged_by=acknowledged_by(members, copies), admits_clients=True)
-        await self._setting.load(real)
-        if wrong := await self._server.query(statements.WRONG_ACCESS):
-            raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
-
-    async def _wait_for_members(self, members: tuple[str, ...], copies: int, end: int) -> None:
-        """Wait until `copies` of these nodes have the log of the new primary up to `end`."""
-        nodes, now = ", ".join(members), asyncio.get_running_loop().time
-        began_s = connected_s = now()
-        while copies:
-            self.context.report_progress(f"waiting until {copies} of the nodes {nodes} follow")
-            ((count,),) = await self._server.query(*statements.wait_for_members(members, copies, end))
-            if int(count) >= copies:
-                return
-            if len(await self._server.query(statements.connected(members))) >= copies:
-                connected_s = now()
-            if now() > min(began_s + MEMBERS_LIMIT_S, connected_s + CONNECT_LIMIT_S):
-                raise MembersDoNotFollow(
-                    f"no replica follows the new primary (it waited for {nodes}); it starts again alone"
-                )
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Change who must have each change. Commits wait for a moment, until the former setting has surely ended."""
-        wanted = acknowledged_by(members, copies)
+        """Change who must have each change."""
         try:
-            if not self._setting.is_used(replace(self._setting.current, acknowledged_by=wanted)):
-                if wanted:
-                    await self._setting.hold_back()
-                await self._setting.load(replace(self._setting.current, acknowledged_by=wanted))
-                if wanted:
-                    await self._server.query(*statements.release_commits(members))
+            await self._setting.check()
+            await self._members.use(members, copies)
         except QueryFailed as problem:
             raise ResourceFailed(f"the replication setting was not changed: {problem}") from problem
         state = await self._log.state()
@@ -399,13 +376,29 @@ class Postgresql(ReplicatedType):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the replicas that receive changes without a backlog."""
+        """Return the replicas without a backlog. Also do what the primary must do every second."""
+        assert self.promotion is not None
         try:
-            rows = await self._server.query(statements.FOLLOWERS)
+            followers = await self._members.followers()
+            weak = ", ".join(words for (words,) in await self._server.query(statements.WEAK_COMMITS))
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
-        assert self.promotion is not None
-        return {name: (self.promotion.generation, int(place)) for place, name in rows}
+        self._primary_problem = weak and f"a failover can lose acknowledged commits, because {weak}"
+        try:
+            await self._history.step()
+        except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
+            self._primary_problem = f"the archive may lack history files that a restore needs: {problem}"
+        return {node: (self.promotion.generation, place) for node, place in followers.items()}
+
+    @override
+    def problem(self) -> str:
+        """Return why a standby does not answer or follow, or what endangers the commits of a primary."""
+        if self._is_primary:
+            return self._primary_problem
+        if not self._stands_by:
+            return ""
+        is_refused = self._followed is not None and not self._streams
+        return self._log.refusal or self._start_problem or (self._copies.refusal if is_refused else "")
 
     @override
     async def offline(self) -> None:
@@ -439,14 +432,9 @@ class Postgresql(ReplicatedType):
         if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
         try:
-            weak = await self._server.query(statements.WEAK_COMMITS)
             counted = await self._server.query(statements.COUNTED_REPLICAS)
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
-        if weak and weak != self._weak_commits:
-            words = ", ".join(" has ".join(row) for row in weak)
-            self.context.log(f"changes can be lost after they were acknowledged: {words}", level="warning")
-        self._weak_commits = weak
         if await self._disk.check():
             self._disk.react(has_successor=bool(counted))
         return True

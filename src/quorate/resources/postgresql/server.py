@@ -15,10 +15,10 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, stretched
+from quorate.resources.postgresql.configuration import MAIN, local_connection, stretched
 from quorate.resources.postgresql.main_process import accepts_clients, main_process
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import OWN_SETTINGS
+from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.start_messages import reason_in
@@ -59,8 +59,6 @@ DROPPED: Final = (
 START_MESSAGES: Final = "start.log"
 """The file with a copy of the messages of the server until it is ready."""
 
-OPTIONS: Final = "-c synchronous_commit=local -c client_min_messages=error -c log_min_messages=fatal -c lc_messages=C"
-"""The settings of the resource's own sessions. They must never wait for another node."""
 TELLS_TIMELINE: Final = "replication=database"
 """The kind of session that can tell the timeline of a standby."""
 
@@ -108,8 +106,8 @@ class Server:
         copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters)
-        raised = (f"--{name}={value}" for name, value in self.raised_limits.items())
-        words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *raised)
+        fixed = (f"--{name}={value}" for name, value in {**FIXED, **self.raised_limits}.items())
+        words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *fixed)
         self._ended.clear()
         end = await self._call(Program(arguments=words, user=settings.user, uses_cluster=False), CALL_LIMIT_MS)
         if end.exit_code != 0:
@@ -184,8 +182,7 @@ class Server:
         """Return the lasting connection of this kind. Raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
-            own = self.settings
-            source = f"host={self._folder} port={own.port} dbname=postgres user={own.user} options='{OPTIONS}' {kind}"
+            source = f"{local_connection(self.settings, str(self._folder))} {kind}"
             session = self._sessions[kind] = await Session.open(source)
         return session
 

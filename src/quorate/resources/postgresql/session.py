@@ -20,6 +20,10 @@ class QueryFailed(Exception):
     """The database has refused a question, or it cannot be reached. The text says why."""
 
 
+class QueryRefused(QueryFailed):
+    """The server runs, but has refused the login or the question. Waiting will probably not help."""
+
+
 class Session:
     """One connection to a server. It answers one question after the other."""
 
@@ -46,7 +50,8 @@ class Session:
         if progress == pq.PollingStatus.FAILED:
             problem = _one_line(connection.get_error_message())
             session.close()
-            raise QueryFailed(problem)
+            is_refused = "FATAL:" in problem and "the database system is " not in problem  # it starts or stops
+            raise (QueryRefused if is_refused else QueryFailed)(problem)
         connection.nonblocking = 1
         return session
 
@@ -77,7 +82,7 @@ class Session:
             self.close()
             raise
         if problem:
-            raise QueryFailed(problem)
+            raise QueryRefused(problem)
         return rows
 
     def close(self) -> None:

@@ -19,6 +19,7 @@ from quorate.resources.postgresql.configuration import (
     main_file,
     password_file,
     replication_file,
+    replication_values,
     user_names_file,
 )
 from quorate.resources.postgresql.folders import Folders
@@ -31,6 +32,8 @@ from quorate.resources.postgresql.statements import (
     HELD_BACK,
     LOADED,
     LOG_END,
+    OVERRIDES,
+    RELOAD,
     TIMED_OUT,
     WAIT_FOR_OTHERS,
 )
@@ -46,6 +49,8 @@ class LoadedSetting:
 
     def __init__(self, context: Context, folders: Folders, server: Server) -> None:
         self.current = ReplicationSetting()
+        self.was_overridden = False
+        """True if `check` has found that the running server used another setting."""
         self._context = context
         self._folders = folders
         self._server = server
@@ -72,27 +77,38 @@ class LoadedSetting:
             number=self.current.number + 1, primary=primary, admits_clients=primary is not None
         )
         self._written = {}
-        self._is_loaded = True  # by the start that follows
+        self._is_loaded, self.was_overridden = True, False  # by the start that follows
         await self._write_changes({MAIN: self._main, USER_NAMES: user_names_file(settings)})
 
     async def load(self, setting: ReplicationSetting) -> None:
         """Let the server use a setting. Raise QueryFailed, and ResourceFailed if the server does not load its files."""
         self.current, self._is_loaded = replace(setting, number=self.current.number + 1), False
         await self._write_changes()
-        await self._server.query("SELECT pg_reload_conf()")
+        await self._remove_overrides()
+        await self._server.query(RELOAD)
         deadline_s = asyncio.get_running_loop().time() + LIMIT_S
-        while True:
-            ((number, acknowledged_by),) = await self._server.query(LOADED)
-            if number == str(self.current.number):
-                break
+        while (loaded := (await self._server.query(LOADED))[0])[0] != str(self.current.number):
             if asyncio.get_running_loop().time() > deadline_s:
                 raise ResourceFailed("PostgreSQL does not load its configuration; the cluster log has its messages")
             await asyncio.sleep(INTERVAL_S)
-        if acknowledged_by != self.current.acknowledged_by:
-            raise QueryFailed(
-                "somebody has changed synchronous_standby_names; run: ALTER SYSTEM RESET synchronous_standby_names"
-            )
+        if loaded != self._values():
+            self.was_overridden = True
+            raise QueryFailed("somebody has just changed the replication settings with ALTER SYSTEM")
         self._is_loaded = True
+
+    async def check(self) -> None:
+        """Undo ALTER SYSTEM for the settings of the cluster, and note if the server uses others. Raise QueryFailed."""
+        await self._remove_overrides()
+        if self._is_loaded and await self._server.query(LOADED) != [self._values()]:
+            self._is_loaded, self.was_overridden = False, True
+
+    async def _remove_overrides(self) -> None:
+        for (name,) in await self._server.query(OVERRIDES):
+            self._context.log(f"undoing ALTER SYSTEM SET {name}, because the cluster decides about it", level="warning")
+            await self._server.query(f"ALTER SYSTEM RESET {name}")
+
+    def _values(self) -> tuple[str, ...]:
+        return replication_values(self.current, self._server.settings, str(self._folders.run), self._context.node)
 
     async def renew_password(self) -> None:
         """Write the present password for the next login to the primary. A sealed replica still gets none."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.configuration import ROLE
+from quorate.resources.postgresql.configuration import CHANGING, ROLE
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 HELD_BACK: Final = "canceling wait for synchronous replication"
@@ -15,7 +15,8 @@ COPY_SESSION: Final = "quorate-copy"
 """The name of a program that copies the data. No node can have this name."""
 
 
-LOADED: Final = "SELECT current_setting('quorate.setting'), current_setting('synchronous_standby_names')"
+RELOAD: Final = "SELECT pg_reload_conf()"
+LOADED: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in CHANGING)
 """Return the setting that this session sees.
 
 Each session reads the files again when the main process of the server tells it to. So when a session sees a new
@@ -59,28 +60,38 @@ RAISE 'sessions of clients do not end';
 END $$"""
 """End the sessions of clients that read from this replica. They would become sessions of the new primary."""
 
-END_RECEIVER: Final = """DO $$ BEGIN
+_RELEASE_REPLAY: Final = """PERFORM pg_stat_clear_snapshot();
+PERFORM pg_wal_replay_resume() WHERE pg_is_in_recovery();
+PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'
+AND pid <> pg_backend_pid() AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'));"""
+RELEASE_REPLAY: Final = f"DO $$ BEGIN {_RELEASE_REPLAY} END $$"
+"""Let a standby apply the rest of its log: end a pause, and end all readers if it waits for one of them."""
+
+END_RECEIVER: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
-    PERFORM pg_stat_clear_snapshot();
+    {_RELEASE_REPLAY}
     IF NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walreceiver') THEN RETURN; END IF;
     PERFORM pg_sleep(0.002);
 END LOOP;
 RAISE 'the replica still receives changes';
 END $$"""
+"""Wait until a standby receives nothing. It stops receiving only when it has applied its log."""
 
 
-def prepare_role(password_check: str) -> tuple[str, str]:
+def prepare_role(password_check: str, generation: int) -> tuple[str, str]:
     """Return statements that let the replicas log in, copy the data and read what they need to know.
 
     They must not wait for the replicas. `password_check` goes through a variable, so it does not appear in statistics.
     """
-    return f"SELECT set_config('quorate.password_check', '{password_check}', false)", _PREPARE_ROLE
-
-
-_PREPARE_ROLE: Final = f"""DO $$ DECLARE wanted text := current_setting('quorate.password_check'); BEGIN
+    variable = f"SELECT set_config('quorate.password_check', '{password_check}', false)"
+    statement = f"""DO $$ DECLARE wanted text := current_setting('quorate.password_check'); BEGIN
 IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{ROLE}') THEN
     CREATE ROLE {ROLE} LOGIN REPLICATION;
+    {note_archived(generation)};
     GRANT pg_checkpoint TO {ROLE};
+    GRANT CONNECT ON DATABASE postgres TO {ROLE};
+    GRANT USAGE ON LANGUAGE plpgsql TO {ROLE};
     GRANT EXECUTE ON FUNCTION pg_ls_waldir(), pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
         pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
 END IF;
@@ -88,6 +99,26 @@ IF (SELECT rolpassword IS DISTINCT FROM wanted FROM pg_authid WHERE rolname = '{
     EXECUTE format('ALTER ROLE {ROLE} PASSWORD %L', wanted);
 END IF;
 END $$"""  # noqa: S608 - all words are our own
+    return variable, statement
+
+
+def note_archived(timeline: int) -> str:
+    """Return the statement that stores in the database which history files need no archiving any more."""
+    return f"COMMENT ON ROLE {ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
+
+
+def archiver(history_file: str) -> str:
+    """Return the question for the state of the archiver. There is no row if archiving is off.
+
+    The row has the timeline of `note_archived`, the numbers of successes and failures, the file that failed last, the
+    marks of all history files, and the text of this one.
+    """
+    return f"""SELECT substring(shobj_description('{ROLE}'::regrole, 'pg_authid') FROM 'timeline ([0-9]+)$'),
+archived_count, failed_count, last_failed_wal,
+(SELECT string_agg(name, ' ') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.history.%'),
+pg_read_file('pg_wal/{history_file}', 0, 1000000, true)
+FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off'"""  # noqa: S608 - all words are our own
+
 
 WAIT_FOR_OTHERS: Final = "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = '5ms'"
 """Let the commits of this session wait for other nodes, but not long. A warning then tells that one has waited."""
@@ -158,20 +189,22 @@ def newest_file(place: int) -> str:
 WHERE substr(name, 9) = upper(lpad(to_hex(number / count), 8, '0') || lpad(to_hex(number % count), 8, '0'))"""  # noqa: S608 - a number
 
 
-FOLLOWERS: Final = f"""SELECT flush_lsn - '0/0', application_name FROM pg_stat_replication
-WHERE usename = '{ROLE}' AND application_name <> '{COPY_SESSION}'
+FOLLOWERS: Final = f"""SELECT application_name, flush_lsn - '0/0', coalesce(replay_lsn - '0/0', 0)
+FROM pg_stat_replication WHERE usename = '{ROLE}' AND application_name <> '{COPY_SESSION}'
 AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words are our own
 
 COUNTED_REPLICAS: Final = "SELECT FROM pg_stat_replication WHERE state = 'streaming' AND sync_priority > 0"
 """Return a row for each replica that follows the primary, and that counts for commits."""
 
 _OWN: Final = ", ".join(f"'{name}'" for name in sorted(OWN_SETTINGS))
-WEAK_COMMITS: Final = f"""SELECT coalesce('user ' || rolname, 'database ' || datname), entry
+OVERRIDES: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings
+WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_OWN})"""  # noqa: S608 - all words are our own
+"""Return the settings of the cluster that somebody has set with ALTER SYSTEM, also if they are not loaded yet."""
+
+WEAK_COMMITS: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user') || ' has ' || entry
 FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
 LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
-WHERE entry ~ '^synchronous_commit=(off|local|remote_write)$'
-UNION ALL SELECT 'ALTER SYSTEM', name FROM pg_settings
-WHERE sourcefile LIKE '%/postgresql.auto.conf' AND name IN ({_OWN})"""  # noqa: S608 - all words are our own
-"""Settings that let the primary acknowledge changes before other nodes have them."""
+WHERE entry ~* '^synchronous_commit=(?!(on|true|yes|1|remote_apply)$)' ORDER BY 1"""
+"""Return the users and databases whose commits are acknowledged before another node has them on its disk."""
 
 WRONG_ACCESS: Final = "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error IS NOT NULL"

@@ -1,0 +1,105 @@
+"""Gets a history file for every timeline into the user's archive, also for numbers that no server has used.
+
+A restore finds the newest timeline by counting up, and stops without a warning at the first missing history file. The
+timeline is the generation, so a promotion that fails leaves such a gap. So does a primary that is lost before it has
+archived its own file. Decision 0212 has the reasons for the way in which the gaps are filled.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from quorate.resources.postgresql import statements
+from quorate.resources.postgresql.server import Server
+from quorate.sdk.resource_type import Context, ResourceFailed
+
+ATTEMPTS: Final = 3
+"""How often the archive must refuse a file, although it takes others. Then it has a file of this name already."""
+OFFER: Final = """cd "$1/pg_wal" || exit
+if [ ! -s "$2" ]; then printf %s "$3" >"$2.new" && sync "$2.new" && mv "$2.new" "$2" || exit; fi
+rm -f "archive_status/$2.done" && touch "archive_status/$2.ready" """
+
+
+def file_name(timeline: int) -> str:
+    """Return the name of the history file of a timeline."""
+    return f"{timeline:08X}.history"
+
+
+def earlier_history(history: str, timeline: int) -> str:
+    """Return the history of an earlier timeline, from the history of the present one.
+
+    For an ancestor, this is its real history. Any other timeline becomes a branch without changes.
+    """
+    lines = (line for line in history.splitlines() if (words := line.split()) and words[0].isdigit())
+    return "\n".join(f"{line}\n" for line in lines if int(line.split()[0]) < timeline)
+
+
+class HistoryArchive:
+    """Hands history files to the archiver of a primary, from one start as primary until all are archived."""
+
+    def __init__(self, context: Context, server: Server, generation: int) -> None:
+        self._context, self._server, self._generation = context, server, generation
+        self._missing: set[int] | None = None
+        """The timelines whose files the archive may lack. None until the database has said that."""
+        self._offered_at: dict[int, int] = {}
+        """For each file that waits for the archiver: how often the archiver had failed before."""
+        self._refused_at: dict[int, int] = {}
+        """For each file that was taken back: how many files the archiver had archived before."""
+        self._refusals = Counter[int]()
+        self._is_done = False
+
+    async def step(self) -> None:
+        """Do what is possible now, without waiting for the archiver. Raise QueryFailed and ResourceFailed."""
+        if self._is_done:
+            return
+        rows = await self._server.query(statements.archiver(file_name(self._generation)))
+        if not rows:  # only a restart turns archiving on
+            self._is_done = True
+            return
+        complete_until, archived, failed, last_failed, listed, history = rows[0]
+        marks = set(listed.split())
+        if self._missing is None:
+            self._missing = set(range(max(int(complete_until or self._generation), 1) + 1, self._generation + 1))
+            if f"{file_name(self._generation)}.done" in marks:
+                self._missing.discard(self._generation)
+        for timeline in sorted(self._missing):
+            if timeline not in self._offered_at:
+                if self._refused_at.get(timeline) != int(archived):
+                    await self._offer(timeline, history, is_marked=f"{file_name(timeline)}.ready" in marks)
+                    self._offered_at[timeline] = int(failed)
+            elif f"{file_name(timeline)}.ready" not in marks:
+                self._missing.remove(timeline)
+            elif timeline == self._generation:
+                pass  # no other node can have archived this file
+            elif last_failed == file_name(timeline) and int(failed) != self._offered_at[timeline]:
+                await self._take_back(timeline, int(archived))
+        if self._missing:
+            return
+        await self._server.query(statements.note_archived(self._generation))
+        self._is_done = True
+
+    async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
+        if not is_marked:
+            folder, text = self._server.settings.data_folder, earlier_history(history, timeline)
+            end = await self._server.run("/bin/sh", "-c", OFFER, "sh", folder, file_name(timeline), text)
+            if end.exit_code != 0:
+                raise ResourceFailed(f"{file_name(timeline)} cannot be prepared for the archive: {end.text}")
+            await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute
+
+    async def _take_back(self, timeline: int, archived: int) -> None:
+        """Let the archiver go on with the other files. It would try this one for ever, and nothing else."""
+        assert self._missing is not None
+        name, folder = file_name(timeline), self._server.settings.data_folder
+        await self._server.run("/bin/rm", "-f", f"{folder}/pg_wal/archive_status/{name}.ready")
+        await self._server.query(statements.RELOAD)
+        del self._offered_at[timeline]
+        self._refused_at[timeline] = archived
+        self._refusals[timeline] += 1
+        if self._refusals[timeline] >= ATTEMPTS:
+            self._missing.remove(timeline)
+            self._context.log(
+                f"the archive takes other files, but refuses {name}; check that it has this file already, because a "
+                "restore needs it",
+                level="warning",
+            )

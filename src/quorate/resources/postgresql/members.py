@@ -1,0 +1,97 @@
+"""Lets the commits of a primary wait for its members, and says on which replicas the primary can rely."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from quorate.model.base import replace
+from quorate.resources.postgresql import statements
+from quorate.resources.postgresql.configuration import acknowledged_by
+from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.setting import LoadedSetting
+from quorate.sdk.replicated_type import MembersDoNotFollow
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
+
+MEMBERS_LIMIT_S: Final = 60.0
+"""The longest time in which the members must get the first change of a new primary."""
+CONNECT_LIMIT_S: Final = 5.0
+"""The longest time in which a new primary waits while too few members are connected to it."""
+LEAVE_BYTES: Final = 128 << 20
+RETURN_BYTES: Final = 16 << 20
+"""A member stops counting if it has applied so much less than the best replica, and counts again when it is so near."""
+
+
+def without_backlog(applied: Mapping[str, int], members: Collection[str]) -> set[str]:
+    """Return the replicas that are not far behind the best one. `applied` says how far each has applied the log.
+
+    A failover waits until every member has applied its whole log. The best replica always stays, so that each commit
+    still has two copies.
+    """
+    best = max(applied.values(), default=0)
+    return {node for node, end in applied.items() if best - end <= (LEAVE_BYTES if node in members else RETURN_BYTES)}
+
+
+class Members:
+    """The replicas for which the commits of a primary wait. All functions raise QueryFailed and ResourceFailed."""
+
+    def __init__(self, context: Context, server: Server, setting: LoadedSetting) -> None:
+        self._context, self._server, self._setting = context, server, setting
+        self._names: tuple[str, ...] = ()
+        self._copies = 0
+        self._unprotected_until = 0
+        """Commits up to this place in the log may have been acknowledged without waiting for the members."""
+
+    async def admit_clients(self, names: tuple[str, ...], copies: int, end: int) -> None:
+        """Let a new primary admit clients when `copies` of these nodes have the log up to `end`."""
+        self._names, self._copies, self._unprotected_until = names, copies, 0
+        await self._wait_for(end)
+        real = replace(self._setting.current, acknowledged_by=acknowledged_by(names, copies), admits_clients=True)
+        await self._setting.load(real)
+        if wrong := await self._server.query(statements.WRONG_ACCESS):
+            raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
+
+    async def _wait_for(self, end: int) -> None:
+        names, copies = self._names, self._copies
+        nodes, now = ", ".join(names), asyncio.get_running_loop().time
+        began_s = connected_s = now()
+        while copies:
+            self._context.report_progress(f"waiting until {copies} of the nodes {nodes} follow")
+            ((count,),) = await self._server.query(*statements.wait_for_members(names, copies, end))
+            if int(count) >= copies:
+                return
+            if len(await self._server.query(statements.connected(names))) >= copies:
+                connected_s = now()
+            if now() > min(began_s + MEMBERS_LIMIT_S, connected_s + CONNECT_LIMIT_S):
+                raise MembersDoNotFollow(
+                    f"no replica follows the new primary (it waited for {nodes}); it starts again alone"
+                )
+
+    async def use(self, names: tuple[str, ...], copies: int) -> None:
+        """Change who must have each change. Commits wait for a moment, until the former setting has surely ended."""
+        self._names, self._copies = names, copies
+        wanted = acknowledged_by(names, copies)
+        if self._setting.is_used(replace(self._setting.current, acknowledged_by=wanted)):
+            return
+        if wanted:
+            end = await self._setting.hold_back()
+            if self._setting.was_overridden:
+                self._unprotected_until = end
+        await self._setting.load(replace(self._setting.current, acknowledged_by=wanted))
+        self._setting.was_overridden = False
+        if wanted:
+            await self._server.query(*statements.release_commits(names))
+
+    async def followers(self) -> Mapping[str, int]:
+        """Return how much of the log each replica has on which the primary can rely. First undo ALTER SYSTEM.
+
+        A replica is left out while it lacks commits that did not wait for it. If no replica is left, the cluster
+        records that only the primary has every commit.
+        """
+        await self._setting.check()
+        await self.use(self._names, self._copies)
+        rows = await self._server.query(statements.FOLLOWERS)
+        has = {node: int(on_disk) for node, on_disk, _ in rows if int(on_disk) >= self._unprotected_until}
+        applied = {node: int(end) for node, _, end in rows if node in has}
+        return {node: has[node] for node in without_backlog(applied, self._names)}
