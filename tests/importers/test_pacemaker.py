@@ -58,7 +58,7 @@ groups:
       db:
         type: postgresql
         standbys: 1
-        properties: {data_folder: /srv/db}
+        properties: {data_folder: /srv/db, take_over: true}
         secrets: [replication_password]
       ip:
         type: ip_address

@@ -67,6 +67,25 @@ async def test_wrong_properties_and_foreign_files_change_nothing(tmp_path: Path)
         postgresql(1, tmp_path, settings=["work_mem=8MB", "FSync =off", "wal_level=minimal"])
 
 
+async def test_takeover_never_creates_or_empties_a_database(tmp_path: Path) -> None:
+    replica = postgresql(1, tmp_path, user=OWN_USER, take_over=True)
+    await replica.open()
+    assert not await replica.has_data()
+    with pytest.raises(CannotComeOnlineHere, match="no node has a database"):
+        await replica.create()
+    assert os.listdir(tmp_path) == []  # noqa: PTH208 - no method of a path in a coroutine
+
+    # Somebody has restored a backup where a deleted resource had begun a copy.
+    (tmp_path / "n1").mkdir()
+    (tmp_path / "n1/PG_VERSION").write_text("15\n")
+    (tmp_path / "n1.incomplete").write_text("a former resource")
+    assert await replica.has_data()
+    with pytest.raises(CannotComeOnlineHere, match="did not finish its copy"):
+        await replica.create()
+    (tmp_path / "n1.incomplete").write_text(replica.context.resource_id)
+    assert not await replica.has_data()
+
+
 def test_entry_of_a_list_can_contain_a_comma() -> None:
     given = given_properties("--set", [r"settings=work_mem=8MB,search_path=a\,public"], MANIFEST.find)
     assert given == {"settings": ["work_mem=8MB", "search_path=a,public"]}

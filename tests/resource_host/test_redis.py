@@ -175,7 +175,7 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
     folder = str(second.context.properties["data_folder"])
     shutil.copytree(tmp_path, folder)
     shutil.chown(folder, "redis")
-    with pytest.raises(CannotComeOnlineHere, match="no data of Redis"):
+    with pytest.raises(CannotComeOnlineHere, match="no append-only file of Redis"):
         await second.create()
     assert os.listdir(folder) == ["letters"]  # noqa: PTH208 - no method of a path in a coroutine
     with pytest.raises(Refused, match="cannot set appendonly, replica-read-only"):
@@ -212,3 +212,66 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
 
     shutil.move(folder := second._server.settings.data_folder, f"{folder}-away")
     assert (await second.position(), await second.fits()) == (None, False)
+
+
+@pytest.mark.root
+async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis, Redis]) -> None:
+    first, second, third = replicas
+    assert isinstance(third.context, MemoryContext)
+    third.context.properties = {**third.context.properties, "take_over": True}
+    with pytest.raises(CannotComeOnlineHere, match="no node has a database"):
+        await third.create()
+    assert not await third.has_data()
+    for node, replica in ((1, first), (2, second)):
+        await replica.create()
+        await promote(replica, 1)
+        await ask(node, "SET", "owner", f"n{node}")
+    for has_identity in (True, False):
+        await second.offline()
+        with pytest.raises(CannotComeOnlineHere, match="another database"):
+            await second.rebuild(at(1))
+        assert await second.has_data()
+        await second.create()
+        await promote(second, 2)
+        assert await ask(2, "GET", "owner") == "n2", has_identity
+        await ask(2, "FUNCTION", "FLUSH")  # like the data of a server that the cluster has never run
+
+
+@pytest.mark.root
+async def test_failover_works_despite_settings_and_commands_of_users(replicas: tuple[Redis, Redis, Redis]) -> None:
+    first, second, _ = replicas
+    settings: PropertyValue = ["replica_serve_stale_data=no", "min_replicas_to_write=1", "busy_reply_threshold=10"]
+    for replica in (first, second):
+        assert isinstance(replica.context, MemoryContext)
+        replica.context.properties = {**replica.context.properties, "settings": settings}
+    await first.create()
+    await promote(first, 1)
+    await second.rebuild(at(1))
+    await follows(first, "n2")
+    for command in (("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "appendonly", "no")):
+        assert await ask(2, *command) == "OK"
+        await order_of(second)
+    async with asyncio.timeout(LIMIT_S):
+        while "master_link_status:up" not in (info := await ask(2, "INFO")) or await ask(1, "SET", "a", "1") != "OK":
+            await second.position()
+    assert "aof_enabled:1" in info
+    assert await ask(1, "FUNCTION", "FLUSH") == "OK"
+    await follows(first, "n2")
+
+    reader = asyncio.create_task(ask(2, "EVAL", "while true do end", "0"))
+    while await second.position() is not None:
+        pass
+    assert "BUSY" in second.problem()
+    await first.terminate()
+    await second.seal()
+    await reader
+    await ask(2, "CONFIG", "SET", "replica-serve-stale-data", "yes")
+    reader = asyncio.create_task(ask(2, "EVAL", "while true do end", "0"))
+    while not reader.done():
+        await second.position()
+    assert "killed" in reader.result(), "Redis does not start again if it can end the script"
+    await ask(2, "CONFIG", "SET", "maxmemory", "1")
+    await promote(second, 2)
+    assert (await order_of(second))[0] == 2
+    assert await ask(2, "GET", "a") == "1"
+    assert await ask(2, "CONFIG", "GET", "min-replicas-to-write") == "min-replicas-to-write\n1"

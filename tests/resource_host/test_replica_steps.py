@@ -65,6 +65,10 @@ class Recording(ReplicatedType):
         return True
 
     @override
+    async def has_data(self) -> bool:
+        return True
+
+    @override
     async def create(self) -> None: ...
 
     @override
@@ -166,4 +170,35 @@ async def test_former_primary_uses_the_properties_that_changed_while_it_was_onli
     instance.change(spec, {"port": 3})
     instance.handle_event(phases.OnlineWanted())
     assert instance.properties == {"port": 3}
+    await instance.close()
+
+
+class Troubled(Recording):
+    """A replica that cannot say what it has."""
+
+    @override
+    async def position(self) -> ReplicaPosition | None:
+        self.calls.append("position")
+        return None
+
+    @override
+    def problem(self) -> str:
+        return "a wrong setting"
+
+
+async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_problem(tmp_path: Path) -> None:
+    host = QuietHost()
+    host.replica_folder = tmp_path
+    instance = Instance(Open("r", "t", "r", {}), Troubled, {}, host)
+    await instance.open()
+    assert instance.replica is not None
+    assert isinstance(instance._type, Troubled)
+    for number in (1, 2, 3):
+        while len(host.replicas) < number:
+            host.moved.clear()
+            await host.moved.wait()
+        assert ("position" in instance._type.calls) == (number > 1)
+        instance.replica.take(ReplicaStep("r", number, "seal"))
+    assert host.replicas[0].has_data
+    assert [report.problem for report in host.replicas[:3]] == ["", "", "a wrong setting"]
     await instance.close()

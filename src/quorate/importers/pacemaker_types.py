@@ -48,7 +48,7 @@ class Conversion(LocalValue):
     """The properties of the type, by the names of the agent's parameters."""
     equal: Mapping[str, tuple[str, ...]] = {}
     """The values of other parameters with which the agent does the same as the type."""
-    defaults: Mapping[str, str] = {}
+    defaults: Mapping[str, PropertyValue] = {}
     """The properties for which the agent has another default than the type."""
 
 
@@ -73,12 +73,12 @@ PGSQL: Final = Conversion(
     "postgresql",
     {"pgdata": "data_folder", "pgport": "port", "pgdba": "user"},
     {"rep_mode": ("sync",)},
-    {"data_folder": "/var/lib/pgsql/data"},
+    {"data_folder": "/var/lib/pgsql/data", "take_over": True},
 )
 PGSQLMS: Final = Conversion(
     "postgresql",
     {"pgdata": "data_folder", "datadir": "data_folder", "pgport": "port", "system_user": "user"},
-    defaults={"data_folder": "/var/lib/pgsql/data"},
+    defaults={"data_folder": "/var/lib/pgsql/data", "take_over": True},
 )
 REDIS: Final = Conversion("redis", {"port": "port", "user": "user"})
 

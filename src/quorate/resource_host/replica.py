@@ -184,9 +184,12 @@ class HostedReplica:
         """Report what the replica has, unless a new step waits. Each question to the type takes time."""
         primary = self._host.is_primary and self._since is not None
         fits, followers = True, dict[str, tuple[int, ...]]()
+        is_new = has_data = self._remembered == Remembered()  # data that cannot be read may exist
         try:
-            position = await self._calls.call("position", self._type.position)
-            if (self._follows or position is None) and not primary and not self._changed.is_set():
+            if is_new:  # the type must not start a program with data that another program may still use
+                has_data = await self._calls.call("has_data", self._type.has_data)
+            position = None if is_new else await self._calls.call("position", self._type.position)
+            if (self._follows or position is None) and not (primary or is_new or self._changed.is_set()):
                 fits = await self._calls.call("fits", self._type.fits)
             if primary and not self._changed.is_set():
                 followers = dict(await self._calls.call("followers", self._type.followers))
@@ -205,6 +208,7 @@ class HostedReplica:
             data=position.data if position else self._remembered.data,
             position=position.order if position else None,
             complete=self._remembered.complete and (position is not None or fits),
+            has_data=has_data,
             fits=fits,
             members=self._setting[0],
             copies=self._setting[1],

@@ -90,6 +90,11 @@ class OcfReplica(OcfAgent, ReplicatedType):
     # ---------------------------------------------------------------- standby
 
     @override
+    async def has_data(self) -> bool:
+        """Return False, because an agent cannot say that. The resource begins on the first owner of its group."""
+        return False
+
+    @override
     async def create(self) -> None:
         """Use the data that the service has on this node. The agent creates them when it starts, if it can do that."""
 

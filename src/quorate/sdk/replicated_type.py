@@ -12,7 +12,7 @@ what it is told, and reports the truth about its data. These are the promises on
 
 The methods of a replicated type are called in these orders. `terminate` is possible at any time.
 
-    first start         create, online
+    first start         has_data on every node, then create and online on one of them
     a replica           stand_by or rebuild, then position and fits every second, stand_by again for another primary
     a new primary       seal, position (on every replica), then online on the chosen one, and stand_by on the others
     the primary         position and followers every second, and acknowledge_by when replicas come and go
@@ -83,11 +83,18 @@ class ReplicatedType(ResourceType):
     """How the replica of this node becomes primary. The host sets it before it calls `online`."""
 
     @abstractmethod
+    async def has_data(self) -> bool:
+        """Return True if this node has data already, which `create` would use. Change nothing.
+
+        A new resource begins on the only node that has data. If several nodes have data, it waits for a person.
+        """
+
+    @abstractmethod
     async def create(self) -> None:
         """Create data from nothing. Nothing runs afterwards.
 
-        If the administrator has named data that exist already, use them. The host calls `create` on one node only, and
-        only if the cluster knows no data of this resource.
+        If this node has data already, use them. The host calls `create` only if the cluster knows no data of this
+        resource, and if no other node has data.
         """
 
     @abstractmethod
@@ -152,5 +159,6 @@ class ReplicatedType(ResourceType):
         """Replace the data of this replica by those of `primary`, and stand by.
 
         Copy only the differences if that is possible. That can take hours: call `report_progress` now and then. If
-        `rebuild` is interrupted, the replica has no usable copy, also after a restart of the node.
+        `rebuild` is interrupted, the replica has no usable copy, also after a restart of the node. Never replace data
+        with another identity, which may be the only copy of another database: raise `CannotComeOnlineHere`.
         """

@@ -301,6 +301,8 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     position: tuple[int, ...] | None = ()
     """None while the replica does not know its position."""
     complete: bool = False
+    has_data: bool = False
+    """True if the node has data that the cluster does not know yet."""
     fits: bool = True
     members: tuple[str, ...] = ()
     copies: int = 0

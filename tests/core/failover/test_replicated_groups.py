@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import pytest
 
 from decisions.group_stage import Undemanding
@@ -44,6 +46,8 @@ class ReplicatedCluster(SmallCluster):
         self.replicas: dict[int, ReplicaState] = {}
         self.silent: set[int] = set()
         """Nodes whose replicas do nothing."""
+        self.has_data: set[int] = set()
+        """Nodes that had data before the resource was created."""
         self.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c"))
         for number in (1, 2, 3):
             self.put(f"{keys.SPEC_NODE}{number}", NodeSpec(node=number, name=f"n{number}"))
@@ -99,7 +103,7 @@ class ReplicatedCluster(SmallCluster):
         state = self.replicas.get(node, ReplicaState())
         match order.step:
             case Open():
-                pass
+                state = replace(state, has_data=node in self.has_data)
             case Close():
                 del self.replicas[node]
                 self._group_owners[node].replicas.forget(frozenset({"r"}))
@@ -137,7 +141,7 @@ class ReplicatedCluster(SmallCluster):
     def explanation(self) -> str:
         """Return what the group waits for, and what would help."""
         found = explain_group(self.view, "g", decision_time_at(self.view, self.wall_s(), {}, {}))
-        return "; ".join((*found.waits_for, *found.what_would_help))
+        return "; ".join((*found.waits_for, *found.why_not_running, *found.what_would_help))
 
     def change(self, **values: object) -> None:
         """Change settings of the replicated resource."""
@@ -379,7 +383,10 @@ def test_replica_that_is_not_needed_any_more_is_used_until_the_others_are_comple
 
 def test_group_does_not_move_to_a_node_with_an_incomplete_replica() -> None:
     cluster = ReplicatedCluster()
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
+    cluster.run()
     cluster.silent.add(2)
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True))
     cluster.run()
     group = cluster.view.groups["g"].record
     assert objection(cluster.view, group, 2) == Reason(code="replica_incomplete", node=2, subject="r")
@@ -572,3 +579,74 @@ def test_planned_move_goes_on_without_a_replica_that_stays_silent() -> None:
     cluster.now += 1.1
     cluster.run()
     assert (cluster.view.assignments["g"].record.owner, cluster.view.assignments["g"].record.phase) == (2, "run")
+
+
+def test_no_data_are_created_while_the_group_is_offline() -> None:
+    cluster = ReplicatedCluster()
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
+    cluster.run()
+    assert not any(state.complete for state in cluster.replicas.values())
+
+
+@pytest.mark.parametrize("has_reported", [False, True])
+def test_new_group_waits_for_the_node_with_the_data_and_begins_there(has_reported: bool) -> None:
+    cluster = ReplicatedCluster()
+    cluster.change(standbys=1)
+    cluster.has_data = {3}
+    if has_reported:
+        cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
+        cluster.run()
+    cluster.down(3)
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True))
+    cluster.run()
+    assert not any(state.complete for state in cluster.replicas.values())
+    assert "may exist on nodes that have not reported yet: n3" in cluster.explanation()
+    cluster.up(3)
+    cluster.run()
+    assert {state.data for state in cluster.replicas.values()} == {"data of 3"}
+
+
+def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
+    cluster = ReplicatedCluster()
+    cluster.has_data = {1, 2}
+    cluster.run()
+    assert "r" not in cluster.view.replication
+    assert "quorate resource set 'r' --possible-owner NODE" in cluster.explanation()
+    cluster.change(possible_owners=(2,))
+    cluster.run()
+    cluster.change(possible_owners=())
+    cluster.run()
+    assert [state.data for state in cluster.replicas.values()] == ["data of 2"] * 3
+
+
+@pytest.mark.parametrize("states", list(product(("off", "silent", "lost", "answers"), repeat=2)))
+@pytest.mark.parametrize("is_alone", [False, True])
+def test_explanation_proposes_to_give_up_data_only_if_waiting_cannot_help(
+    states: tuple[str, str], is_alone: bool
+) -> None:
+    """The node of the primary is off. It has every change, so nobody must be told to begin again."""
+    cluster = ReplicatedCluster()
+    cluster.run()
+    if is_alone:
+        cluster.put(keys.REPLICATION + "r", replace(cluster.view.replication["r"].record, durability=(any_one_of(1),)))
+    cluster.down(1)
+    for node, state in enumerate(states, 2):
+        if state == "off":
+            cluster.down(node)
+        elif state == "silent":
+            cluster.replicas[node] = replace(cluster.replicas[node], is_exact=False)
+        elif state == "lost":
+            cluster.replicas[node] = replace(cluster.replicas[node], complete=False, position=(), is_exact=False)
+    cluster.run()
+    explanation = cluster.explanation()
+    assert "delete" not in explanation
+    needs_decision = "answers" in states and (is_alone or bool({"off", "lost"} & set(states)))
+    assert ("--accept-loss" in explanation) == needs_decision
+
+
+def test_lasting_problem_of_the_primary_stands_beside_its_promise() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    cluster.replicas[1] = replace(cluster.replicas[1], problem="commits do not wait")
+    cluster.run()
+    assert roles(cluster)[0].endswith("but the primary has a problem: commits do not wait")

@@ -16,11 +16,12 @@ from quorate.core.explain.remedies import (
     end_of_maintenance,
     steps_to_accept_group,
     steps_to_get_coordinator,
-    steps_without_replicas,
 )
+from quorate.core.explain.replica_remedies import steps_to_first_data, steps_without_replicas
 from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.failback import failback_obstacles
+from quorate.core.failover.first_data import waits_for_first_data
 from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
@@ -194,6 +195,9 @@ def _obstacles(
         return sentences, remedies
     if assignment.phase == "hold":
         return _explain_hold(view, group, assignment, sentences, remedies)
+    if (waits_for_data := waits_for_first_data(view, assignment)) is not None:
+        sentences.append(in_words(view, waits_for_data))
+        remedies += steps_to_first_data(view, group, waits_for_data)
     fact = view.fact(assignment)
     movable = place(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
     for resource in members.values():

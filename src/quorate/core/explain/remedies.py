@@ -11,8 +11,6 @@ from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.failover.replica_answers import nodes_that_lost_data, replica_answers
-from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.membership.quarantine import is_needed, quarantine
 from quorate.core.membership.versions import incompatibility, version_to_install
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
@@ -24,7 +22,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.messages.message import with_kind
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
-from quorate.model.resources.workload import Assignment, GroupSpec, Reason
+from quorate.model.resources.workload import GroupSpec, Reason
 
 
 def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
@@ -222,33 +220,3 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
 def _names(view: ClusterView, voters: list[int]) -> str:
     names = ", ".join(voter_name(view, voter) for voter in voters)
     return with_kind(names) if len(voters) == 1 else f"nodes {names}"
-
-
-def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
-    """Return the steps for a group that waits for replicas: to bring them back, or to go on without them."""
-    found = replica_answers(view, assignment)
-    if found is None or not found.missing:
-        return []
-    lost, up = nodes_that_lost_data(view, found.spec), view.authority.up()
-    awaited = sorted({node for one in found.missing for node in (one.primary, *one.nodes)})
-    steps = []
-    if off := [node for node in awaited if node not in up]:
-        steps.append(f"start the nodes for which the group waits: {', '.join(node_name(view, node) for node in off)}")
-    for node in awaited:
-        name = with_kind(node_name(view, node))
-        if node in lost:
-            steps.append(f"if the data still exist on {name}, mount their disk or put their folder back")
-        elif node in up:
-            steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
-    if found.positions:
-        for needed in missing_proofs_for_loss(view, group.id):
-            name = node_name(view, needed.node)
-            steps.append(f"if {with_kind(name)} is certainly off, confirm it: quorate node confirm-off {name}")
-        go_on = f"quorate group online {group.name!r} --accept-loss"
-        steps.append(f"or go on without the missing replicas, and lose the changes that only they have: {go_on}")
-    elif all(node in lost or node not in up for node in awaited):
-        steps.append(
-            f"if no node has the data any more, begin again from a backup or without data: quorate group offline "
-            f"{group.name!r} --wait, then quorate resource delete {found.spec.name!r}, then create the resource again"
-        )
-    return steps

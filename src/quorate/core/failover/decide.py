@@ -20,6 +20,7 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
+from quorate.core.failover.first_data import go_to_first_data
 from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
 from quorate.core.failover.lost_owner import after_loss
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
@@ -73,9 +74,9 @@ def _decide_placed_group(
         return found
     if now.phase == "hold":
         return on_hold(placement_state, group, now, fact, decision_time)
-    found = leave_lost_data(placement_state, group, now, decision_time)
-    if (found := found or leave_unfit_owner(placement_state, group, now, decision_time)) is not None:
-        return found
+    for leave in (go_to_first_data, leave_lost_data, leave_unfit_owner):
+        if (found := leave(placement_state, group, now, decision_time)) is not None:
+            return found
     if (why := reason_to_leave(fact, view.intent(group.id))) is not None:
         return _fail_over(placement_state, group, now, why, decision_time)
     if fact is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), fact):

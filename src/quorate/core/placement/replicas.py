@@ -6,13 +6,18 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.resources.workload import Reason, ResourceSpec
 
 
+def possible_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
+    """Return the possible owners of a resource, in the order of their numbers."""
+    return [node for node in sorted(view.nodes) if not spec.possible_owners or node in spec.possible_owners]
+
+
 def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the nodes that should have a replica: the owner of the group, and as many others as `standbys` says.
 
     The preferred owners of the group come first, then the nodes with the lowest numbers. Whether a node is up does not
     matter, because each new replica needs a copy of all data.
     """
-    owners = [node for node in sorted(view.nodes) if not spec.possible_owners or node in spec.possible_owners]
+    owners = possible_nodes(view, spec)
     group, assignment = view.groups.get(spec.group), view.assignments.get(spec.group)
     preferred = group.record.preferred_owners if group is not None else ()
     ranked = sorted(owners, key=lambda node: preferred.index(node) if node in preferred else len(preferred))
@@ -23,9 +28,13 @@ def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
 
 
 def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the node should have a replica, or if acknowledged changes may be only there."""
+    """Return True if the node should have a replica, or if acknowledged changes may be only there.
+
+    Until the cluster knows the data, they may be on any possible owner.
+    """
     known = view.replication.get(spec.id)
-    return node in replica_nodes(view, spec) or (known is not None and known.record.relies_on(node))
+    may_have_data = node in possible_nodes(view, spec) if known is None else known.record.relies_on(node)
+    return may_have_data or node in replica_nodes(view, spec)
 
 
 def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:

@@ -20,6 +20,8 @@ class ReplicaState(LocalValue):
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
     complete: bool = False
+    has_data: bool = False
+    """True if the node has data that the cluster does not know yet."""
     fits: bool = True
     """False if the primary that the replica follows cannot continue its data."""
     in_force: InForce | None = None

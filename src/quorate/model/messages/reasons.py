@@ -235,6 +235,19 @@ REASONS: Final[Messages] = {
         cause="The disk is not mounted, the data were deleted or replaced, or the disk was put back to an older copy. "
         "This replica cannot become primary.",
     ),
+    "data_unknown": Message(
+        "data of resource {subject:RESOURCE} may exist on nodes that have not reported yet: {detail:NODES}",
+        cause="A new resource with replicas begins when every possible owner has said if it has data. Otherwise "
+        "clients could get an empty or older database.",
+    ),
+    "data_on_several_nodes": Message(
+        "several nodes have data for resource {subject:RESOURCE}: {detail:NODES}",
+        cause="The resource is new, so the cluster does not know which of these data are the right ones.",
+    ),
+    "data_exist": Message(
+        "only {node!n} has data for resource {subject:RESOURCE}",
+        cause="A new resource with replicas begins on the node that has data.",
+    ),
     "no_replica": Message(
         "{node!n} has no replica of resource {subject:RESOURCE}",
         cause="The property `standbys` limits the number of replicas. The preferred owners of the group "
@@ -415,6 +428,10 @@ CAUSES: Final[Messages] = {
         cause="That node lacked a systemd unit or a resource type of the group, or was not a possible owner.",
     ),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
+    "data_found": Message(
+        "another node has the data",
+        cause="The group has a new resource with replicas, which begins on the node that has data.",
+    ),
     "drained": Message(
         "the node that ran the group was drained, stopped or evicted",
         cause="An administrator requested that all groups leave the node.",

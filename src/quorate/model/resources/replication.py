@@ -103,6 +103,8 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     """The highest position that this replica has ever reported. If it has less now, its disk was put back."""
     complete: bool = False
     """True if the replica has a whole copy. False while it is being rebuilt."""
+    has_data: bool = False
+    """True if the node has any data in the place of the replica, also such that the cluster did not create."""
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
     problem: str = ""

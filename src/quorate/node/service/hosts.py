@@ -193,6 +193,7 @@ class HostConnections:
             position=report.position or (),
             is_exact=report.position is not None,
             complete=report.complete,
+            has_data=report.has_data,
             fits=report.fits,
             in_force=in_force,
             order=report.order,

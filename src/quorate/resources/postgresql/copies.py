@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from typing import Final
 
+from quorate.resources.existing_data import another_database
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN, connection, fingerprint
 from quorate.resources.postgresql.folders import Folders
@@ -16,7 +17,7 @@ from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row,
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_SESSION, FINGERPRINT
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
-from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
+from quorate.sdk.resource_type import Context, ResourceFailed
 
 COPY_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 ASK_LIMIT_S: Final = 1.0
@@ -77,13 +78,13 @@ class Copies:
         """
         found = await self._folders.look(self._server.settings)
         source = connection(primary, self._server.settings, str(self._folders.run), COPY_SESSION)
+        if found.usable:
+            await self._require_same_database(primary)
         try:
             # pg_rewind finds a new generation only after the first checkpoint of the primary.
             await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not answer: {problem}") from problem
-        if found.usable:
-            await self._require_same_database(primary)
         await self._folders.begin_copy(self._server.settings)
         reason = await self._rewind(source) if found.usable else "there was no complete copy"
         if reason:
@@ -93,10 +94,9 @@ class Copies:
     async def _require_same_database(self, primary: Replica) -> None:
         wanted, own = await self.ask(primary), await self._server.control_data()
         if wanted is None:
-            raise ResourceFailed(f"{primary.node} does not say which database it has")
+            raise ResourceFailed(self.refusal or f"{primary.node} does not say which database it has")
         if own.data != wanted.data:
-            folder = self._server.settings.data_folder
-            raise CannotComeOnlineHere(f"{folder} has another database; if nobody needs it, remove the folder")
+            raise another_database(self._server.settings.data_folder)
 
     async def _rewind(self, source: str) -> str:
         """Copy the differences. Return why that is not possible, or an empty text."""

@@ -1,6 +1,7 @@
 """The folders of the resource: the data, the configuration, and the note that a copy is not complete.
 
 The note lies beside the data folder. Programs that copy data remove all files in the data folder that they do not know.
+It contains the id of its resource: after this resource is deleted, somebody may restore a backup into the folder.
 """
 
 from __future__ import annotations
@@ -50,6 +51,7 @@ class Folders:
 
     def __init__(self, resource_id: str) -> None:
         self.run = RUN_FOLDER / resource_id
+        self._id = resource_id.encode()
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S)
 
     async def look(self, settings: Settings) -> DataFolder:
@@ -62,6 +64,13 @@ class Folders:
         if found.version not in {"", VERSION}:
             raise CannotComeOnlineHere(wrong_version(settings, found.version))
         return found
+
+    async def has_database(self, settings: Settings) -> bool:
+        """Return True if the data folder has a database, unless it is an unfinished copy of this resource."""
+        return await self._run(lambda: bool(data_version(settings)) and not self._has_own_note(settings))
+
+    def _has_own_note(self, settings: Settings) -> bool:
+        return _note(settings).exists() and read_start(str(_note(settings)), 200) in {self._id, b""}
 
     async def is_full(self, settings: Settings) -> bool:
         """Return True if the disk with the data or with the log has no room for the user of the server."""
@@ -83,17 +92,18 @@ class Folders:
 
         def work() -> None:
             folder = Path(settings.data_folder)
-            if (
-                not _note(settings).exists()
-                and not data_version(settings)
-                and folder.exists()
-                and any(folder.iterdir())
-            ):
-                raise CannotComeOnlineHere(
-                    f"{folder} has files that are no database; set data_folder to an empty folder"
-                )
+            if not self._has_own_note(settings) and folder.exists() and any(folder.iterdir()):
+                if not data_version(settings):
+                    raise CannotComeOnlineHere(
+                        f"{folder} has files that are no database; set data_folder to an empty folder"
+                    )
+                if _note(settings).exists():
+                    raise CannotComeOnlineHere(
+                        f"a former resource did not finish its copy in {folder}; if you have put a whole database "
+                        f"there since, rename the file {_note(settings)}; otherwise rename the folder"
+                    )
             with locate_file(str(_note(settings)), make_folders=True) as location:
-                write_file(location.folder, location.name, b"")
+                write_file(location.folder, location.name, self._id)
                 if not folder.exists():
                     user = pwd.getpwnam(settings.user)
                     os.mkdir(folder.name, 0o700, dir_fd=location.folder)

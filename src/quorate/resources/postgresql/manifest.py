@@ -8,6 +8,7 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.existing_data import TAKE_OVER
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 MANIFEST: Final = Manifest(
@@ -32,6 +33,7 @@ MANIFEST: Final = Manifest(
             required=True,
             words="password with which the replicas log in to the primary",
         ),
+        TAKE_OVER,
         PropertyDefinition(
             name="port",
             kind=PropertyKind.INTEGER,
@@ -91,6 +93,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of the resource, as typed values."""
 
     data_folder: str
+    take_over: bool
     port: int
     listen_addresses: list[str]
     access: list[str]

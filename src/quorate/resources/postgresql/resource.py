@@ -21,13 +21,14 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.configuration import password_check
-from quorate.resources.postgresql.copies import EMPTY, Copies
+from quorate.resources.postgresql.copies import Copies
 from quorate.resources.postgresql.folders import Folders, data_version, wrong_version
 from quorate.resources.postgresql.full_disk import FullDisk
 from quorate.resources.postgresql.history import HistoryArchive, file_name
 from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.members import Members
+from quorate.resources.postgresql.new_database import create_database
 from quorate.resources.postgresql.server import PROGRAMS, TELLS_TIMELINE, VERSION, Server, replication_password
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
@@ -49,8 +50,6 @@ THOROUGH_LIMIT_S: Final = 3.0
 
 With seven waiting programs for each processor, a server needed at most 0.3 s.
 """
-SEGMENT_MIB: Final = "4"
-"""The size of a file of the log. A promotion copies the newest one, which takes 0.1 s with the usual 16 MiB."""
 INTERVAL_S: Final = 0.01
 
 
@@ -109,35 +108,27 @@ class Postgresql(ReplicatedType):
     # ---------------------------------------------------------------- data
 
     @override
+    async def has_data(self) -> bool:
+        """Return True if the data folder has a database, of any version."""
+        return await self._folders.has_database(self.read_settings(Settings))
+
+    @override
     async def create(self) -> None:
         """Create an empty database, or use the one that exists in the data folder."""
         await self.terminate()
         settings = self._renew_settings()
-        found = await self._folders.look(settings)
-        if found.usable:
-            if (await self._server.control_data()).was_standby:
-                await self._setting.write()
-                await self._copies.end_standby()
-            if await self._stopped_position() is None:
-                raise ResourceFailed(
-                    f"the database in {settings.data_folder} still runs, or was not stopped cleanly; stop it with "
-                    "pg_ctl or systemctl, and after a crash start it once before that"
-                )
-            self.context.log(f"using the database that exists in {settings.data_folder}")
+        if not (await self._folders.look(settings)).usable:
+            await create_database(self.context, self._folders, self._server)
             return
-        await self._folders.begin_copy(settings)
-        if not found.is_complete:
-            await self._server.run("/bin/sh", "-c", EMPTY, "sh", settings.data_folder)
-        words = (
-            *("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--username", settings.user),
-            *("--wal-segsize", SEGMENT_MIB),
-        )
-        step = self._server.run("initdb", "--pgdata", settings.data_folder, *words, limit_ms=600_000)
-        end = await wait_with_progress(self.context, "creating the database", step)
-        await self._server.kill()
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the database was not created: {end.text}")
-        await self._folders.end_copy(settings)
+        if (await self._server.control_data()).was_standby:
+            await self._setting.write()
+            await self._copies.end_standby()
+        if await self._stopped_position() is None:
+            raise ResourceFailed(
+                f"the database in {settings.data_folder} still runs, or was not stopped cleanly; stop it with "
+                "pg_ctl or systemctl, and after a crash start it once before that"
+            )
+        self.context.log(f"using the database that exists in {settings.data_folder}")
 
     @override
     async def rebuild(self, primary: Replica) -> None:

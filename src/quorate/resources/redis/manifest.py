@@ -8,19 +8,13 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.existing_data import TAKE_OVER
 
 DECIDED: Final = (
-    "appendonly",
-    "bind",
-    "masterauth",
-    "port",
-    "replica_announce_ip",
-    "replica_read_only",
-    "replicaof",
-    "requirepass",
-    "save",
-    "slaveof",
-    "unixsocket",
+    *("aclfile", "masterauth", "masteruser", "rename_command", "requirepass"),
+    *("appenddirname", "appendonly", "dir", "save"),
+    *("bind", "cluster_enabled", "daemonize", "include", "port", "unixsocket"),
+    *("replica_announce_ip", "replica_read_only", "replicaof", "slave_announce_ip", "slave_read_only", "slaveof"),
 )
 """The settings about which the cluster decides."""
 
@@ -47,6 +41,7 @@ MANIFEST: Final = Manifest(
             required=True,
             words="password with which clients and replicas log in",
         ),
+        TAKE_OVER,
         PropertyDefinition(
             name="port",
             kind=PropertyKind.INTEGER,
@@ -84,6 +79,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of the resource, as typed values."""
 
     data_folder: str
+    take_over: bool
     port: int
     listen_addresses: list[str]
     settings: list[str]

@@ -10,21 +10,24 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections.abc import Mapping
-from typing import ClassVar, Final
+from typing import ClassVar, Final, NoReturn
 
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.existing_data import another_database, nothing_to_take_over
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import NOBODY, NoAnswer, Server
-from quorate.resources.redis.state import RedisState
+from quorate.resources.redis.state import READ, RedisState, read_state
 from quorate.sdk.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 0.05
+NO_STATE: Final = "Function not found"
+"""A part of the error of a server whose data have no identity."""
 
 
 class Redis(ReplicatedType):
@@ -53,14 +56,22 @@ class Redis(ReplicatedType):
     # ---------------------------------------------------------------- data
 
     @override
+    async def has_data(self) -> bool:
+        """Return True if the data folder has an append-only file or a snapshot."""
+        return await self._server.has_any_data(self.read_settings(Settings).data_folder)
+
+    @override
     async def create(self) -> None:
         """Create an empty database, or use the one that exists in the data folder."""
+        settings = self.read_settings(Settings)
+        if settings.take_over and not await self.has_data():
+            raise nothing_to_take_over(settings.data_folder)
         await self._start()
         state = await self._server.state()
         if state is None:
             state = RedisState(data=secrets.token_hex(16))
             await self._send("REPLICAOF", "NO", "ONE")
-            await self._send(*state.library())
+            await self._store(state)
         self._stopped_at = state.position
         await self._server.stop()
 
@@ -70,8 +81,16 @@ class Redis(ReplicatedType):
         if self._is_primary or not self._server.running or await self._is_outdated():
             await self.offline()
             await self._start()
+        own = await self._server.state()
+        if own is not None and own.data != read_state(await self._send(*READ, address=primary.address)).data:
+            await self._keep_other_database()
         await self._follow(primary)
         await wait_with_progress(self.context, "copying the data of the primary", self._wait_for_copy())
+
+    async def _keep_other_database(self) -> NoReturn:
+        """Stop the server, because Redis would replace its data by those of the primary without asking."""
+        await self.offline()
+        raise another_database(self._server.settings.data_folder)
 
     async def _wait_for_copy(self) -> None:
         while (state := await self._server.state()) is None or not state.is_synchronized:
@@ -106,9 +125,17 @@ class Redis(ReplicatedType):
 
     async def _follow(self, primary: Replica | None) -> None:
         self._stands_by = True
-        if primary != self._followed:
-            await self._send("REPLICAOF", *((primary.address, str(self._server.settings.port)) if primary else NOBODY))
-            self._followed = primary
+        if primary == self._followed:
+            return
+        await self._server.end_script()
+        is_unknown = self._followed is None and NO_STATE in self._server.refusal
+        if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
+            await self._keep_other_database()
+        await self._send_primary(primary)
+        self._followed = primary
+
+    async def _send_primary(self, primary: Replica | None) -> None:
+        await self._send("REPLICAOF", *((primary.address, str(self._server.settings.port)) if primary else NOBODY))
 
     @override
     async def seal(self) -> None:
@@ -128,7 +155,7 @@ class Redis(ReplicatedType):
     async def position(self) -> ReplicaPosition | None:
         """Return the position of the newest change. A replica that has ended is started again."""
         if self._server.running:
-            state = await self._server.state()
+            state = await self._repaired_state()
             if self._stands_by and await self._must_stop(state):
                 await (self._server.kill() if state is None else self._server.stop())
             elif state is None or state.is_copying:
@@ -143,6 +170,30 @@ class Redis(ReplicatedType):
             self._stopped_at = state.position if state is not None else None
             await self._server.stop()
         return self._stopped_at
+
+    async def _repaired_state(self) -> RedisState | None:
+        """Return the state of the running server, after undoing commands of clients that would prevent a failover."""
+        state = await self._server.state()
+        if state is None and self._is_primary and NO_STATE in self._server.refusal:
+            self.context.log("restoring the function quorate_state, which the cluster needs", level="warning")
+            await self._store(self._marked)
+        elif state is None and self._stands_by and self._followed is None:
+            await self._server.end_script()
+        elif state is not None and self._stands_by and not state.is_replica:
+            self.context.log("undoing REPLICAOF NO ONE, because the cluster chooses the primary", level="warning")
+            await self._send_primary(self._followed)
+        elif state is not None and not state.is_on_disk and not state.is_copying:
+            self.context.log("undoing CONFIG SET appendonly no, because the cluster decides about it", level="warning")
+            await self._send("CONFIG", "SET", "appendonly", "yes")
+        else:
+            return state
+        return await self._server.state()
+
+    @override
+    def problem(self) -> str:
+        """Return why a server that works does not say what it has."""
+        refusal = self._server.refusal if self._is_primary or self._stands_by else ""
+        return f"Redis does not say what it has: {refusal}" if refusal and "LOADING" not in refusal else ""
 
     async def _start_again(self) -> None:
         """Start a standby that has ended, if it has data. If the start fails, the next check tries it again."""
@@ -160,7 +211,13 @@ class Redis(ReplicatedType):
         """Write a new mark into the data of the primary, if they have changed since the last one."""
         if state.changes == self._marked.changes and state.mark == self._marked.mark:
             return state
-        await self._send(*replace(state, mark=state.mark + 1).library())
+        try:
+            await self._server.send(*replace(state, mark=state.mark + 1).library())
+        except NoAnswer:  # Redis accepts no changes now, for example because its memory is full
+            return state
+        return await self._read_mark()
+
+    async def _read_mark(self) -> RedisState:
         marked = await self._server.state()
         if marked is None:
             raise ResourceFailed("Redis does not answer any more")
@@ -183,7 +240,8 @@ class Redis(ReplicatedType):
             raise CannotComeOnlineHere(f"there is no copy of the database in {self._server.settings.data_folder}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._stands_by = True, False
-        await self._mark(replace(state, generation=promotion.generation, changes=-1))
+        await self._store(replace(state, generation=promotion.generation, mark=state.mark + 1))
+        await self._read_mark()
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
@@ -237,9 +295,15 @@ class Redis(ReplicatedType):
         self._followed = self._stopped_at = None
         await self._server.start()
 
-    async def _send(self, *command: str) -> None:
+    async def _store(self, state: RedisState) -> None:
         try:
-            await self._server.send(*command)
+            await self._server.store(state)
+        except NoAnswer as problem:
+            raise ResourceFailed(f"Redis does not store the generation of its data: {problem}") from problem
+
+    async def _send(self, *command: str, address: str = "") -> str:
+        try:
+            return await self._server.send(*command, address=address)
         except NoAnswer as problem:
             raise ResourceFailed(f"Redis does not answer as expected: {problem}") from problem
 

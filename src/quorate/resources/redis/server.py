@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from typing import Final
 
@@ -17,11 +18,15 @@ STOP_LIMIT_S: Final = 20.0
 """The longest time for a normal stop. Redis itself waits up to 10 s until its replicas have everything."""
 INTERVAL_S: Final = 0.02
 LONGEST_INTERVAL_S: Final = 0.5
+KILL_ATTEMPTS: Final = 10
 NOBODY: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica that follows it gets no changes, and accepts none from clients."""
 SOCKET: Final = "quorate.socket"
 
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'
+HAS_SNAPSHOT: Final = 'test -e "$1/dump.rdb"'
+WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
+"""The settings because of which Redis can refuse changes."""
 FOREIGN_FILES: Final = 3
 START: Final = f"""mkdir -p -m 700 "$1" && cd "$1" || exit
 if [ ! -e appendonlydir ] && [ -n "$(ls -A)" ]; then exit {FOREIGN_FILES}; fi
@@ -42,6 +47,8 @@ class Server:
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self._started_with = ""
         """The password that the running server expects. The property can have another one already."""
+        self.refusal = ""
+        """Why the server has not reported its state when it was last asked. Empty if it has."""
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
@@ -55,7 +62,14 @@ class Server:
 
     async def has_data(self) -> bool:
         """Return True if the data folder has data."""
-        end = await self._call(("/bin/sh", "-c", HAS_DATA, "sh", self.settings.data_folder))
+        return await self._holds(HAS_DATA, self.settings.data_folder)
+
+    async def has_any_data(self, folder: str) -> bool:
+        """Return True if a folder has data of Redis, also in a form that this type cannot use."""
+        return await self._holds(f"{HAS_DATA} || {HAS_SNAPSHOT}", folder)
+
+    async def _holds(self, condition: str, folder: str) -> bool:
+        end = await self._call(("/bin/sh", "-c", condition, "sh", folder))
         if not self._runs:
             await self.kill()
         return end.exit_code == 0
@@ -80,7 +94,8 @@ class Server:
         if end.exit_code == FOREIGN_FILES:
             folder = self.settings.data_folder
             raise CannotComeOnlineHere(
-                f"{folder} has files that are no data of Redis; set data_folder to an empty folder"
+                f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its former server, "
+                "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty folder"
             )
         if end.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {end.text}")
@@ -91,17 +106,13 @@ class Server:
     async def _wait_until_ready(self) -> None:
         interval_s = INTERVAL_S
         while True:
-            try:
-                await self.send("PING")
-            except NoAnswer as problem:
-                if not self._runs:
-                    raise ResourceFailed(
-                        "Redis ended during its start; its messages are in the cluster log"
-                    ) from problem
-                await asyncio.sleep(interval_s)
-                interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
-            else:
-                return
+            with contextlib.suppress(NoAnswer):  # with some settings, a replica without a primary refuses PING
+                if "loading:0" in (await self.send("INFO", "persistence")).split():
+                    return
+            if not self._runs:
+                raise ResourceFailed("Redis ended during its start; its messages are in the cluster log")
+            await asyncio.sleep(interval_s)
+            interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
 
     def _configuration(self) -> str:
         own, secret = self.settings, _quoted(self._started_with)
@@ -119,9 +130,13 @@ class Server:
             raise CannotComeOnlineAnywhere("password is not set")
         return password
 
-    async def send(self, *command: str) -> str:
-        """Send a command, and return the answer. Raise NoAnswer if there is none, or if it is an error."""
-        words = ("redis-cli", "-e", "-s", SOCKET, *command)
+    async def send(self, *command: str, address: str = "") -> str:
+        """Send a command to this server or to the one at `address`, and return the answer.
+
+        Raise NoAnswer if there is none, or if it is an error.
+        """
+        server = ("-h", address, "-p", str(self.settings.port)) if address else ("-s", SOCKET)
+        words = ("redis-cli", "-e", *server, *command)
         call = ("/bin/sh", "-c", 'cd "$1" && shift && exec "$@"', "sh", self.settings.data_folder, *words)
         end = await self._call(call, REDISCLI_AUTH=self._started_with)
         if end.exit_code != 0:
@@ -131,9 +146,33 @@ class Server:
     async def state(self) -> RedisState | None:
         """Return the state of the data. Return None if there are none yet, or if the server does not answer."""
         try:
-            return read_state(await self.send(*READ))
-        except NoAnswer:
+            answer = await self.send(*READ)
+        except NoAnswer as problem:
+            self.refusal = str(problem)
             return None
+        self.refusal = ""
+        return read_state(answer)
+
+    async def store(self, state: RedisState) -> None:
+        """Store the identity, generation and mark, also if Redis refuses the changes of clients. Raise NoAnswer."""
+        try:
+            await self.send(*state.library())
+        except NoAnswer:
+            limits = (await self.send("CONFIG", "GET", *WRITE_LIMITS)).split()
+            await self.send("CONFIG", "SET", *(word for name in WRITE_LIMITS for word in (name, "0")))
+            try:
+                await self.send(*state.library())
+            finally:
+                await self.send("CONFIG", "SET", *limits)
+
+    async def end_script(self) -> None:
+        """Ask for the state, and end the script of a reader if Redis refuses all commands because of it."""
+        for _ in range(KILL_ATTEMPTS):  # a script ends a moment after the answer
+            if await self.state() is not None or not self.refusal.startswith("BUSY"):
+                return
+            with contextlib.suppress(NoAnswer):
+                await self.send("FUNCTION" if "FUNCTION KILL" in self.refusal else "SCRIPT", "KILL")
+        await self.start()  # with replica-serve-stale-data off, Redis also refuses to end the script
 
     async def stop(self) -> bool:
         """Stop the server after its replicas have got everything. Return False if that took too long."""

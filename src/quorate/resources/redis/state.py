@@ -21,7 +21,7 @@ LATE_S: Final = 3
 LIBRARY: Final = """#!lua name=quorate
 redis.register_function{{
   function_name = 'quorate_state',
-  flags = {{'no-writes'}},
+  flags = {{'no-writes', 'allow-stale'}},
   callback = function()
     return '{data} {generation} {mark}\\n' .. redis.call('INFO', 'replication') .. redis.call('INFO', 'persistence')
   end
@@ -40,6 +40,9 @@ class RedisState(LocalValue, kw_only=True):
     """The identity of the replication stream. It changes whenever a primary starts."""
     changes: int = 0
     """A number that differs if the data have changed."""
+    is_replica: bool = False
+    is_on_disk: bool = True
+    """False if somebody has turned off the file to which Redis writes each change."""
     is_synchronized: bool = False
     """True if the server follows a primary, and has got all its data."""
     is_copying: bool = False
@@ -73,6 +76,8 @@ def read_state(text: str) -> RedisState:
         offset=int(values["master_repl_offset"]),
         stream=values["master_replid"],
         changes=int(values["rdb_changes_since_last_save"]),
+        is_replica=values["role"] == "slave",
+        is_on_disk=values["aof_enabled"] == "1",
         is_synchronized=values.get("master_link_status") == "up",
         is_copying=values.get("master_sync_in_progress") == "1",
         followers={

@@ -11,6 +11,7 @@ from typing import Final
 
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.first_data import first_data_obstacle
 from quorate.core.placement.replicas import has_replica, replica_nodes
 from quorate.core.replication.durability import Ordered, UseSetting, WriteRecord, next_step
 from quorate.core.replication.replica import (
@@ -31,7 +32,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.records import Committed, Put, Unchanged, guard
 from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaFact, ReplicationRecord, Setting
-from quorate.model.resources.workload import Assignment, ResourceSpec
+from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
 from quorate.node.service.decisions.outputs import ReplicaOrder
 
 PURPOSE: Final = "replica "
@@ -134,6 +135,9 @@ class Replicas:
         known = self._view.replication.get(spec.id)
         leads = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "run")
         if leads and known is None:
+            may_begin = first_data_obstacle(self._view, spec, self._node) is None
+            if not may_begin or not should_be_online(spec, self._view.intent(spec.group)):
+                return
             if not state.complete:
                 yield Create()
             elif state.is_exact and self._has_reported(spec.id, state.data):
@@ -254,6 +258,7 @@ class Replicas:
             position=state.position,
             highest=max(state.position, known.record.highest) if known is not None and same else state.position,
             complete=state.complete,
+            has_data=state.complete or state.has_data,
             is_exact=state.is_exact,
             problem=state.problem,
         )

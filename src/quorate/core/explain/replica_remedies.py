@@ -1,0 +1,77 @@
+"""Find the steps for a group that waits for replicas, or for its first data.
+
+A step that gives up data is proposed only if waiting cannot help.
+"""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.replica_answers import ReplicaAnswers, nodes_that_lost_data, present_facts, replica_answers
+from quorate.core.fencing.required_proof import missing_proofs_for_loss
+from quorate.core.reasons import node_name, node_title
+from quorate.core.replication.choice import missing_answers
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason
+
+
+def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
+    """Return the steps for a new replicated resource that cannot begin, for the reason `why`."""
+    if why.code == "data_exist":
+        return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
+    owners = f"quorate resource set {why.subject!r} --possible-owner"
+    afterwards = f"when the group is online, let the other nodes copy its data over their own: {owners} any"
+    if why.code == "data_unknown":
+        return ["start these nodes, or wait for them", f"or, if they have no data, begin without them: {owners} NODES"]
+    return [f"find the node with the newest data, and begin there: {owners} NODE", afterwards]
+
+
+def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
+    """Return the steps for a group that waits for replicas: to bring them back, or to go on without them."""
+    found = replica_answers(view, assignment)
+    if found is None or not found.missing:
+        return []
+    lost, up = nodes_that_lost_data(view, found.spec), view.authority.up()
+    awaited = {node for one in found.missing for node in (one.primary, *one.nodes)}
+    steps = []
+    if off := sorted((awaited & view.nodes.keys()) - up.keys()):
+        steps.append(f"start the nodes for which the group waits: {_names(view, off)}")
+    for node in sorted(awaited):
+        name = node_title(view, node)
+        if node in lost:
+            steps.append(f"if the data still exist on {name}, mount their disk or put their folder back")
+        elif node in up:
+            steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
+    if found.positions:
+        return steps + _steps_to_accept_loss(view, group, found)
+    reports = view.replicas.get(found.spec.id, {})
+    copies = [node for node in sorted(reports.keys() & view.nodes.keys()) if reports[node].record.complete]
+    if others := [node for node in copies if node not in up and node not in awaited]:
+        steps.append(f"or start a node with a copy that may be older: {_names(view, others)}")
+    if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
+        steps.append(
+            "if no node has the data any more, restore a backup into the data folder of one node, and begin again: "
+            f"quorate group offline {group.name!r} --wait, then quorate resource delete {found.spec.name!r} (all files "
+            "stay), then create the resource again"
+        )
+    return steps
+
+
+def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAnswers) -> list[str]:
+    """Return how the group can go on with a loss; nothing if replicas that work will soon give enough answers."""
+    coming = {
+        node: fact.position
+        for node, fact in present_facts(view, found.spec.id).items()
+        if fact.is_intact(found.record.data) and not fact.problem
+    }
+    if not missing_answers(found.record, {**coming, **found.positions}):
+        return []
+    steps = [
+        f"if {node_title(view, needed.node)} is certainly off, confirm it: "
+        f"quorate node confirm-off {node_name(view, needed.node)}"
+        for needed in missing_proofs_for_loss(view, group.id)
+    ]
+    go_on = f"quorate group online {group.name!r} --accept-loss"
+    return [*steps, f"or go on without the missing replicas, and lose the changes that only they have: {go_on}"]
+
+
+def _names(view: ClusterView, nodes: list[int]) -> str:
+    return ", ".join(node_name(view, node) for node in nodes)

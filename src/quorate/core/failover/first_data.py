@@ -1,0 +1,49 @@
+"""Decide on which node a replicated resource begins, while the cluster knows no data of it (decision 0213).
+
+The data with which it begins are copied to all other nodes. So every possible owner must first say if it has data.
+"""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
+from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.missing_types import missing_type
+from quorate.core.placement.choose import objection
+from quorate.core.placement.replicas import possible_nodes
+from quorate.core.placement.state import PlacementState
+from quorate.core.reasons import node_name
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
+
+
+def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
+    """Return why a resource must not begin with the data of this node, or with new data there; None if it may."""
+    facts, nodes = present_facts(view, spec.id), possible_nodes(view, spec)
+    found = [one for one in nodes if one in facts and facts[one].has_data]
+    # A node that cannot use the type never reports, and never replaces its data.
+    silent = [one for one in nodes if one not in facts and missing_type(view, one, (spec.type,)) is None]
+    if silent or len(found) > 1:
+        names = ", ".join(node_name(view, one) for one in silent or found)
+        return Reason(code="data_unknown" if silent else "data_on_several_nodes", subject=spec.name, detail=names)
+    return Reason(code="data_exist", node=found[0], subject=spec.name) if found and found != [node] else None
+
+
+def waits_for_first_data(view: ClusterView, now: Assignment) -> Reason | None:
+    """Return why the replicated resource of a group cannot begin on its owner; None if it can, or if it has begun."""
+    spec = replicated_resource(view, now.group)
+    if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
+        return None
+    return first_data_obstacle(view, spec, now.owner)
+
+
+def go_to_first_data(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+) -> DecisionResult | None:
+    """Move a group to the only node that has data for its new replicated resource."""
+    why = waits_for_first_data(placement_state.view, now)
+    if why is None or why.code != "data_exist" or group.locked_from_moving:
+        return None
+    if (against := objection(placement_state, group, why.node)) is not None:
+        return DecisionResult(waits=(against,))
+    return assignment_result(stop_assignment(now, why.node, "data_found", (why,), decision_time), now.owner, why.node)

@@ -1,0 +1,36 @@
+"""Creates an empty database."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.resources.existing_data import nothing_to_take_over
+from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.postgresql.copies import EMPTY
+from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.server import Server
+from quorate.sdk.resource_type import Context, ResourceFailed
+
+SEGMENT_MIB: Final = "4"
+"""The size of a file of the log. A promotion copies the newest one, which takes 0.1 s with the usual 16 MiB."""
+
+
+async def create_database(context: Context, folders: Folders, server: Server) -> None:
+    """Create a database in a data folder that has none. Raise CannotComeOnlineHere and ResourceFailed."""
+    settings = server.settings
+    if settings.take_over and not await folders.has_database(settings):
+        raise nothing_to_take_over(settings.data_folder)
+    was_interrupted = not (await folders.look(settings)).is_complete
+    await folders.begin_copy(settings)
+    if was_interrupted:
+        await server.run("/bin/sh", "-c", EMPTY, "sh", settings.data_folder)
+    words = (
+        *("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--username", settings.user),
+        *("--wal-segsize", SEGMENT_MIB),
+    )
+    step = server.run("initdb", "--pgdata", settings.data_folder, *words, limit_ms=600_000)
+    end = await wait_with_progress(context, "creating the database", step)
+    await server.kill()
+    if end.exit_code != 0:
+        raise ResourceFailed(f"the database was not created: {end.text}")
+    await folders.end_copy(settings)
