@@ -212,8 +212,8 @@ PROBLEMS: Final[Messages] = {
         "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
         "needs version 15",
         cause="The type replaces the agent, and manages the replication itself.",
-        remedy="set access, settings and preload, and check data_folder. Until the group is online, let the node of the "
-        "present primary be the only possible owner",
+        remedy="set access, settings and preload, and check data_folder. Until the group is online, let the node of "
+        "the present primary be the only possible owner",
     ),
     "import_priorities": Message(
         "the best machine for {name} is not in the file",
