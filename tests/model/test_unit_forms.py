@@ -74,7 +74,7 @@ def test_one_time_units_of_debian_need_their_stop_with_all_companions() -> None:
     ],
 )
 def test_unit_that_reaches_beyond_its_control_group_needs_its_stop(settings: dict[str, str], why: str) -> None:
-    assert form().needs_stop == ""
+    assert form(ExecStartPre=command("/sbin/ip address show")).needs_stop == ""
     assert form(None, **settings).needs_stop.startswith(why)
 
 

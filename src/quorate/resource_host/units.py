@@ -202,7 +202,12 @@ def _has_left(status: UnitStatus) -> bool:
 def _why_not_active(unit: str, status: UnitStatus) -> str:
     if status.result != "success":
         return f"{unit} has failed at its start: {_ending(status)}; see journalctl -u {unit}"
-    return f"systemd did not start {unit}, because a condition of the unit is not met: see systemctl status {unit}"
+    if status.was_skipped:
+        return f"systemd did not start {unit}, because a condition of the unit is not met: see systemctl status {unit}"
+    return (
+        f"{unit} has ended at once; see systemctl status {unit}. If its script uses su, the program has left the unit "
+        "and may still run: end it, and set User= in the unit instead"
+    )
 
 
 def _ending(status: UnitStatus) -> str:

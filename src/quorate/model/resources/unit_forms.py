@@ -46,10 +46,12 @@ _STARTERS: Final = frozenset(
 """Programs whose containers, machines or processes run outside of the control group of their caller."""
 _ENGINES: Final = frozenset({"docker.service", "docker.socket", "containerd.service", "podman.socket"})
 _CHANGERS: Final = frozenset(
-    {"ip", "ifconfig", "ifup", "wg-quick", "iptables", "ip6tables", "nft", "ipvsadm"}
+    {"ifconfig", "ifup", "wg-quick", "iptables", "ip6tables", "nft", "ipvsadm"}
     | {"mount", "umount", "exportfs", "cryptsetup", "vgchange", "lvchange", "drbdadm", "zpool"}
 )
 """Programs whose changes of the machine outlive all processes."""
+_IP_CHANGE: Final = re.compile(r"\bip\s[^;|&]*\b(add|del|delete|replace|set|flush)\b")
+"""A call of `ip` that changes something. Many units only wait with it for an address."""
 _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
 
 
@@ -132,7 +134,8 @@ def _need_of_stop(own: Settings, parts: list[str]) -> str:
         return "stays active without a process"
     if parts:
         return f"also starts {listed(parts)}"
-    if changers := sorted(programs & _CHANGERS):
+    changes_network = any(_IP_CHANGE.search(own.get(one, "")) for one in _COMMANDS)
+    if changers := sorted(programs & (_CHANGERS | {"ip"} if changes_network else _CHANGERS)):
         return f"changes the machine with {listed(changers)}"
     return "opens a login session, which is outside of the unit" if own.get("PAMName") else ""
 
