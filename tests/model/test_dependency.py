@@ -6,7 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.model.resources.dependency import Expression, find_cycle, format_dependency, parse_dependency, providers
+from quorate.model.resources.dependency import (
+    Expression,
+    alternatives,
+    find_cycle,
+    format_dependency,
+    parse_dependency,
+    providers,
+)
 
 names = st.from_regex(r"[A-Za-z0-9][A-Za-z0-9 ._-]{0,8}[A-Za-z0-9]", fullmatch=True)
 parts = st.lists(names, min_size=1, max_size=3, unique=True).map(tuple)
@@ -41,7 +48,7 @@ def test_dependency_can_combine_alternatives_with_and(text: str, expected: Expre
             "([a] and [b]) or [c]",
             ["`or` or `)` is expected at character 6", "`and` is expected at character 15", "not 'or'"],
         ),
-        ("[a] or [b]", ["`and` is expected at character 5 of the dependency, not 'or'"]),
+        ("[a] or [b] and [c]", ["`and` is expected at character 5 of the dependency, not 'or'"]),
         ("[a] [b]", ["`and` is expected"]),
         ("[a] and", ["a name in brackets is expected at character 8 of the dependency, not the end"]),
         ("(([a]))", ["a name in brackets is expected at character 2 of the dependency, not '('"]),
@@ -78,3 +85,13 @@ def test_dependency_cycle_is_named_in_order() -> None:
 
 def test_each_provider_of_a_dependency_is_listed_once() -> None:
     assert providers((("a", "b"), ("b", "c"))) == ("a", "b", "c")
+
+
+def test_alternatives_need_no_parentheses_if_there_is_no_and() -> None:
+    assert parse_dependency("[a] OR [b] or [c]") == ((("a", "b", "c"),), ())
+
+
+def test_resource_is_an_alternative_if_nothing_but_alternatives_need_it() -> None:
+    names = {"north-name": (("north",), ("disk",)), "south-name": (("south",), ("disk",))}
+    found = alternatives({**names, "web": (("north-name", "south-name"), ("disk",))})
+    assert found == {"north-name", "south-name", "north", "south"}

@@ -24,7 +24,7 @@ from quorate.node.sentinel.holdings import Holdings
 from quorate.node.sentinel.holdings_server import HoldingsServer
 from quorate.node.sentinel.processes import Children
 from quorate.wire.holdings import FileSystemHolding
-from quorate.wire.host_channel import Offline, Online, Open, ReportedState, Terminate
+from quorate.wire.host_channel import Offline, Online, Open, ReportedState, State, Terminate
 
 pytestmark = pytest.mark.root
 
@@ -211,7 +211,7 @@ def test_disk_is_found_by_its_uuid_or_label_unless_a_copy_has_the_same_name(
     words = ("losetup", "--find", "--show", "--read-only", str(tmp_path / "image"))
     copy = subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
     try:
-        service.send(Online("r", 2))
+        service.send(replace(opened((f"UUID={unique}", "ext4"), point), is_alternative=True), Online("r", 2))
         refusal = service.state(ReportedState.CANNOT_HERE).detail
     finally:
         subprocess.run(("losetup", "--detach", copy), check=True)
@@ -220,7 +220,25 @@ def test_disk_is_found_by_its_uuid_or_label_unless_a_copy_has_the_same_name(
 
 def test_missing_disk_cannot_come_online_on_this_node(service: ServiceEnd, tmp_path: Path) -> None:
     service.send(opened(("/dev/missing", "ext4"), tmp_path / "data"), Online("r", 1))
-    assert "/dev/missing" in service.state(ReportedState.CANNOT_HERE).detail
+    assert "/dev/missing" in service.state(ReportedState.CANNOT_HERE, wait_s=30).detail
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_disk_whose_name_is_missing_for_a_moment_is_waited_for_and_does_not_fail(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    name = tmp_path / "by-id"
+    spec = replace(opened((str(name), "ext4"), tmp_path / "data"), looks_alive_poll_interval_ms=10)
+    service.send(spec, Online("r", 1))
+    service.until(lambda report: isinstance(report, State) and report.detail.startswith("waiting"))
+    name.symlink_to(disk[0])
+    service.state(ReportedState.ONLINE)
+    name.unlink()
+    with pytest.raises(AssertionError, match="no such report"):
+        service.state(ReportedState.STOPPING, wait_s=0.2)
+    service.send(Offline("r", 1))
+    service.state(ReportedState.OFFLINE)
+    assert file_systems.is_released(disk[0])
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)

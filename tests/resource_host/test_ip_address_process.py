@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from pathlib import Path
 
 import pytest
 from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, run, six, who_has
-from real_nodes.host_under_test import HostUnderTest, SentinelEnd, bring_online
+from real_nodes.host_under_test import HostUnderTest, SentinelEnd, ServiceEnd, bring_online
 
 from quorate.adapters.netlink import InterfaceAddress, RouteSocket
 from quorate.adapters.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
 from quorate.wire.holdings import AddressHolding
-from quorate.wire.host_channel import Offline, Online, Open, ReportedState
+from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
 
 __all__ = ["cable"]
+
+QUICK: dict[str, PropertyValue] = {"probe_limit_ms": 60, "interface_wait_ms": 300}
 
 
 @pytest.mark.root
@@ -29,7 +32,7 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
     guard.renew(60_000)
     sentinel = SentinelEnd(tmp_path / "h.sock")
     arguments = ("--holdings", str(tmp_path / "h.sock"), "--guard", "quorate")
-    spec = Open("r", "ip_address", "address", {"Address": ADDRESS, "SubnetMask": "255.255.255.0", "probe_limit_ms": 60})
+    spec = Open("r", "ip_address", "address", {"Address": ADDRESS, "SubnetMask": "255.255.255.0", **QUICK})
     other = client.inside(RouteSocket)
     try:
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
@@ -54,9 +57,16 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
             service.state(ReportedState.ONLINE)
             run("ip", "-n", client.name, "link", "set", "link0", "down")
             assert "link" in service.state(ReportedState.FAILED).detail
+            service.send(Online("r", 3))
+            service.state(ReportedState.CANNOT_HERE)
+            assert not has_waited(service), "the resource has waited for this link before it failed"
     finally:
         guard.close()
         other.close()
+
+
+def has_waited(service: ServiceEnd) -> bool:
+    return any(isinstance(report, State) and report.detail.startswith("waiting") for report in service.seen)
 
 
 @pytest.mark.root
@@ -136,5 +146,60 @@ def test_missing_prefix_length_is_taken_from_the_interface(cable: tuple[Namespac
             bring_online(service, Open(f"r{number}", "ip_address", "address", {**properties, "probe_limit_ms": 0}))
         with contextlib.closing(owner.inside(RouteSocket)) as routes:
             assert {f"{one.address}/{one.prefix_length}" for one in routes.addresses()} >= cases.keys()
-        service.send(Open("r", "ip_address", "far", {"address": "198.51.100.200", "network": "link0"}), Online("r", 1))
+        far: dict[str, PropertyValue] = {"address": "198.51.100.200", "network": "link0"}
+        service.send(Open("r", "ip_address", "far", far, is_alternative=True), Online("r", 1))
         assert "set prefix_length" in service.state(ReportedState.CANNOT_HERE).detail
+        assert not has_waited(service), "an alternative does not delay its group"
+
+
+@pytest.mark.root
+def test_address_waits_for_its_interface_and_returns_after_short_faults_without_a_failure(
+    cable: tuple[Namespace, Namespace], tmp_path: Path
+) -> None:
+    owner, client = cable
+    guard = owner.inside(AddressGuard)
+    guard.install()
+    guard.renew(600_000)
+    sentinel = SentinelEnd(tmp_path / "h.sock")
+    arguments = ("--holdings", str(tmp_path / "h.sock"), "--guard", "quorate")
+    own = f"address add {owner.own}/24 dev link0"
+    new_cable = f"link add link0 up type veth peer link0 netns {client.name}"
+    faults = {
+        f"address delete {ADDRESS}/24 dev link0": (),  # systemd-networkd
+        "address flush dev link0": (own,),  # NetworkManager
+        "link set link0 down": ("link set link0 up",),
+        "link delete link0": (new_cable, own),  # a bond or VLAN is made again
+    }
+
+    def ip(*commands: str) -> None:
+        for command in commands:
+            run("ip", "-n", owner.name, *command.split())
+
+    with (
+        contextlib.closing(guard),
+        contextlib.closing(owner.inside(RouteSocket)) as routes,
+        HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host,
+    ):
+        service = host.connect()
+        ip("address flush dev link0")
+        properties: dict[str, PropertyValue] = {"address": ADDRESS, "interface_wait_ms": 60_000}
+        service.send(Open("r", "ip_address", "address", properties, is_alive_poll_interval_ms=20), Online("r", 1))
+        service.until(lambda _: has_waited(service))
+        ip(own)
+        service.state(ReportedState.ONLINE)
+        service.seen.clear()
+        for fault, repairs in faults.items():
+            ip(fault)
+            time.sleep(0.25)  # health checks run in the gap
+            ip(*repairs)
+            run("ip", "-n", client.name, "link", "set", "link0", "up")
+            service.until(lambda report: isinstance(report, LogRecord) and "works again" in report.text)
+            assert who_has(client) is not None, fault
+            assert [one.address for one in routes.addresses() if "192." in one.address] == [owner.own, ADDRESS]
+            index = next(link.index for link in routes.links() if link.name == "link0")
+            assert set(sentinel.held) == {AddressHolding(index, ADDRESS, 24)}
+            assert guard.protected() == (ADDRESS,)
+        assert not [report for report in service.seen if isinstance(report, State)]
+        sentinel.grants = False  # as after the sentinel has removed the address itself
+        ip(f"address delete {ADDRESS}/24 dev link0")
+        assert who_has(client, 500) is None

@@ -20,6 +20,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.sdk.testing import run_calls
 
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
+NOT_GIVEN: dict[str, PropertyValue] = {"subnet_mask": "", "network": "", "interface_wait_ms": 0}
 
 
 @contextmanager
@@ -151,7 +152,7 @@ async def test_probe_of_a_program_without_a_pid_file_finds_nothing() -> None:
 async def test_address_that_is_already_on_the_interface_is_reported_and_taken_over() -> None:
     outcome = await run_calls(IpAddress, ADDRESS, World(), "open", "probe")
     assert outcome.answer == ""
-    properties = {**ADDRESS, "subnet_mask": "", "network": "", "probe_limit_ms": 0, "probe_fresh_ms": 0}
+    properties = {**ADDRESS, **NOT_GIVEN, "probe_limit_ms": 0, "probe_fresh_ms": 0}
     context = MemoryContext(properties, World())
     address = IpAddress(context)
     find_interface = context.addresses.find_interface("192.0.2.7", 24, "")
@@ -166,7 +167,7 @@ async def test_address_that_is_already_on_the_interface_is_reported_and_taken_ov
 
 
 async def test_address_that_another_machine_uses_is_reported_as_found() -> None:
-    properties = {**ADDRESS, "subnet_mask": "", "network": "", "probe_limit_ms": 10, "probe_fresh_ms": 0}
+    properties = {**ADDRESS, **NOT_GIVEN, "probe_limit_ms": 10, "probe_fresh_ms": 0}
     context = MemoryContext(properties, World(answering={"192.0.2.7": "02:00:00:00:00:07"}))
     with pytest.raises(Exception, match="in use"):
         await IpAddress(context).online()

@@ -74,14 +74,20 @@ class Neighbours:
                     return claim.result().hex(":")
         return None
 
-    async def announce(self, interface_name: str, address: str, may_announce: Callable[[], bool]) -> None:
-        """Announce the address after each time of ANNOUNCE_AFTER_S, as long as `may_announce` returns True.
+    async def announce(
+        self,
+        interface_name: str,
+        address: str,
+        may_announce: Callable[[], bool],
+        times_s: tuple[float, ...] = ANNOUNCE_AFTER_S,
+    ) -> None:
+        """Announce the address after each of these times, as long as `may_announce` returns True.
 
         Raises OSError (rights, no such interface, no link).
         """
         with self._socket(interface_name, address) as packets:
             passed_s = 0.0
-            for after_s in ANNOUNCE_AFTER_S if packets.has_neighbours else ():
+            for after_s in times_s if packets.has_neighbours else ():
                 if after_s > passed_s:
                     await asyncio.sleep(after_s - passed_s)
                     passed_s = after_s

@@ -3,9 +3,8 @@
 Before the resource host adds an address to an interface, it checks the lease. Then it registers the address with the
 sentinel and protects it with the packet filter. `resource_host.processes` starts programs in a similar order.
 
-The kernel removes an address after ADDRESS_LIFETIME_S seconds. The watchdog thread extends this time while the lease is
-valid, so the address stays even if the event loop is blocked. If the whole resource host has ended or hangs, the kernel
-removes the address some seconds later. The packet filter blocks the address much earlier, at the end of the lease.
+systemd-networkd and NetworkManager remove addresses that they do not know, and a link can be lost for a moment. Then
+the address is added again in the same order, and the resource notices nothing (decision 0217).
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -15,170 +14,40 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ipaddress
-import threading
+import itertools
 from collections.abc import Callable
-from typing import Final, assert_never
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
 
-from quorate.adapters.neighbours import Neighbours
+from quorate.adapters.neighbours import ANNOUNCE_AFTER_S
 from quorate.adapters.netlink import (
-    AddressAdded,
-    AddressRemoved,
     InterfaceAddress,
     Link,
-    LinkChanged,
-    NetworkChange,
-    NetworkChangeSocket,
-    RouteSocket,
 )
-from quorate.adapters.packet_filter import AddressGuard, GuardError
+from quorate.resource_host.address_table import AddressTable
 from quorate.resource_host.holdings import HoldingsClient
-from quorate.sdk.facilities import Addresses, HoldRefused, NoInterface, ServiceAddress
+from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
 from quorate.sdk.overriding import override
 from quorate.wire.holdings import AddressHolding
-from quorate.wire.lease_page import boot_time_s
 
-ADDRESS_LIFETIME_S: Final = 10
-"""Seconds until the kernel removes an address.
-
-This time is longer than the longest lease (profile `wide`: 5 s). With a shorter time, a healthy address would be lost
-if the machine hangs for a moment.
-"""
-
-PROLONG_INTERVAL_S: Final = 2.0
-KNOWN_S: Final = 0.2
-"""At least so many seconds, the interfaces and addresses that the kernel has listed count as current."""
-READING_SHARE: Final = 0.05
-"""The largest part of its time that a node spends on reading them. With hundreds of addresses, that takes long."""
+ANNOUNCE_INTERVAL_S: Final = 60.0
+"""An address is announced this often, because a neighbour can have learned a wrong machine without any sign here."""
+RESTORE_PAUSE_S: Final = 0.1
+"""The pause before each attempt to add an address again. A network manager ends its own changes in this time."""
 
 
-class AddressTable:
-    """Adds, extends and removes the addresses of one resource host.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Watch:
+    """Says how an address that the resource has added is restored."""
 
-    The sockets to the kernel are opened at the first use, because most resource hosts have no address.
+    on_loss: Callable[[str], None]
+    wait_s: float
+    has_own_address: bool
+    """True if the interface had an address of the node in the same subnet.
+
+    This address must return first. Otherwise the node would use the service address for its own connections.
     """
-
-    def __init__(self, guard_table: str | None) -> None:
-        self._guard_table = guard_table
-        self._guard: AddressGuard | None = None
-        self._route: RouteSocket | None = None
-        self._news: NetworkChangeSocket | None = None
-        self._held: dict[InterfaceAddress, Callable[[str], None]] = {}
-        self._lock = threading.Lock()  # the watchdog thread must not extend an address that the loop is deleting
-        self._prolonged_s = 0.0
-        self.neighbours = Neighbours()
-        self._links: list[Link] = []
-        self._known: dict[InterfaceAddress, None] = {}
-        self._known_until_s = 0.0
-
-    def links(self) -> list[Link]:
-        """Return the network interfaces of this node."""
-        self._read_again()
-        return self._links
-
-    def addresses(self) -> list[InterfaceAddress]:
-        """Return the IP addresses of this node."""
-        self._read_again()
-        return list(self._known)
-
-    def _read_again(self) -> None:
-        """Ask the kernel for all interfaces and addresses, unless the last answer is still current.
-
-        A node can have hundreds of addresses that come online or are checked together.
-        """
-        began_s = boot_time_s()
-        if began_s >= self._known_until_s:
-            with self._lock:
-                self._links, self._known = self._routes().links(), dict.fromkeys(self._routes().addresses())
-            ended_s = boot_time_s()
-            self._known_until_s = ended_s + max(KNOWN_S, (ended_s - began_s) / READING_SHARE)
-
-    def present(self, address: InterfaceAddress) -> bool:
-        """Return True if this node has the address on this interface."""
-        self._read_again()
-        return address in self._known
-
-    def protect(self, address: str) -> None:
-        """Protect an address with the packet filter. Raises HoldRefused."""
-        if self._guard_table is None:
-            return
-        try:
-            if self._guard is None:
-                self._guard = AddressGuard(self._guard_table)
-            self._guard.protect(address)
-        except GuardError as problem:
-            raise HoldRefused(str(problem)) from problem
-
-    def add(self, address: InterfaceAddress, on_loss: Callable[[str], None]) -> None:
-        """Add an address to its interface, and watch it. Raises OSError."""
-        if self._news is None:
-            self._news = NetworkChangeSocket(self._handle_news)
-            asyncio.get_running_loop().add_reader(self._news.fileno(), self._news.read)
-        with self._lock:
-            with contextlib.suppress(OSError):  # only for IPv4; without it, lost addresses come online again
-                self._routes().keep_secondaries(address.interface_index)
-            self._routes().add_address(address, ADDRESS_LIFETIME_S)
-            self._held[address] = on_loss
-        self._known[address] = None
-
-    def remove(self, address: InterfaceAddress) -> None:
-        """Remove an address from its interface, then from the packet filter. Raises OSError."""
-        with self._lock:
-            self._held.pop(address, None)
-            self._routes().delete_address(address)
-        self._known.pop(address, None)
-        if self._guard is not None:
-            with contextlib.suppress(GuardError):
-                self._guard.unprotect(address.address)
-
-    def holds(self, address: InterfaceAddress) -> bool:
-        """Return True if this resource host has added the address to an interface and has not removed it."""
-        return address in self._held
-
-    def refresh(self, now_s: float, lease_is_valid: bool) -> None:
-        """Extend the lifetimes of the addresses if the lease is valid.
-
-        The watchdog thread calls this function regularly.
-        """
-        if not lease_is_valid or not self._held or now_s < self._prolonged_s + PROLONG_INTERVAL_S:
-            return
-        self._prolonged_s = now_s
-        with self._lock:
-            for address in list(self._held):
-                with contextlib.suppress(OSError):  # the interface may be missing; health checks notice that
-                    self._routes().add_address(address, ADDRESS_LIFETIME_S)
-
-    def close(self) -> None:
-        """Close all sockets."""
-        self.neighbours.close()
-        if self._news is not None:
-            asyncio.get_running_loop().remove_reader(self._news.fileno())
-            self._news.close()
-        for opened in (self._route, self._guard):
-            if opened is not None:
-                opened.close()
-
-    def _routes(self) -> RouteSocket:
-        if self._route is None:
-            self._route = RouteSocket()
-        return self._route
-
-    def _handle_news(self, news: NetworkChange) -> None:
-        match news:
-            case LinkChanged(index, has_link):
-                self._known_until_s = 0.0
-                for address, on_loss in list(self._held.items()):
-                    if index == address.interface_index and not has_link:
-                        on_loss("its network interface has lost its link")
-            case AddressRemoved(index, gone):
-                self._known_until_s = 0.0
-                for address in [one for one in self._held if (one.interface_index, one.address) == (index, gone)]:
-                    with self._lock:
-                        on_loss = self._held.pop(address)
-                    on_loss("the address was removed from its network interface")
-            case AddressAdded():
-                pass
-            case _ as unreachable:
-                assert_never(unreachable)
 
 
 class HostedAddresses(Addresses):
@@ -190,12 +59,17 @@ class HostedAddresses(Addresses):
         address_table: AddressTable,
         holdings: HoldingsClient,
         lease_is_valid: Callable[[], bool],
+        log: Callable[[str], None],
     ) -> None:
         self._resource_id = resource_id
         self._address_table = address_table
         self._holdings = holdings
         self._lease_is_valid = lease_is_valid
+        self._log = log
         self._registered: dict[ServiceAddress, AddressHolding] = {}
+        """Each holding has the present index of the interface. An interface that is created again gets another one."""
+        self._watches: dict[ServiceAddress, _Watch] = {}
+        self._restorations: dict[ServiceAddress, asyncio.Task[None]] = {}
         self._announcements: dict[ServiceAddress, asyncio.Task[None]] = {}
 
     @override
@@ -218,14 +92,9 @@ class HostedAddresses(Addresses):
 
     @override
     async def protect(self, address: ServiceAddress) -> None:
-        if not self._lease_is_valid():
-            raise HoldRefused("this node's lease has expired")
-        if address not in self._registered and self._address_table.holds(_on_interface(address)):
+        if address not in self._registered and self._address_table.holds(self._on_interface(address)):
             raise HoldRefused(f"another resource on this node has the address {address.address}")
-        holding = AddressHolding(address.interface_index, address.address, address.prefix_length)
-        await self._holdings.register(self._resource_id, holding)
-        self._registered[address] = holding
-        self._address_table.protect(address.address)
+        await self._protect(address, address.interface_index)
 
     @override
     async def probe(self, address: ServiceAddress, limit_ms: int) -> str | None:
@@ -237,50 +106,120 @@ class HostedAddresses(Addresses):
             ) from problem
 
     @override
-    async def add(self, address: ServiceAddress, on_loss: Callable[[str], None]) -> None:
+    async def add(self, address: ServiceAddress, on_loss: Callable[[str], None], wait_ms: int = SHORT_FAULT_MS) -> None:
         if address not in self._registered:
             raise HoldRefused("the address guard does not protect the address yet")
+        self._add(address)
+        has_own_address = self._has_own_address(address, address.interface_index)
+        self._watches[address] = _Watch(on_loss=on_loss, wait_s=wait_ms / 1000, has_own_address=has_own_address)
+
+    @override
+    def announce(self, address: ServiceAddress) -> None:
+        _cancel(self._announcements, address)
+        self._announcements[address] = asyncio.create_task(self._announce(address), name=f"announce {address.address}")
+
+    @override
+    async def remove(self, address: ServiceAddress) -> None:
+        self._watches.pop(address, None)
+        _cancel(self._restorations, address)
+        _cancel(self._announcements, address)
+        await self._release(address)
+
+    async def end_all(self) -> None:
+        """Remove every address of the resource. Raises OSError if the kernel cannot remove an address."""
+        for address in {*self._registered, *self._watches}:
+            await self.remove(address)
+
+    @override
+    def present(self, address: ServiceAddress) -> bool:
+        found = self._address_table.present(self._on_interface(address))
+        return found or self._restore_soon(address, "the address is missing on its network interface")
+
+    @override
+    def link_up(self, address: ServiceAddress) -> bool:
+        index = self._on_interface(address).interface_index
+        found = any(link.index == index and link.has_link for link in self._address_table.links())
+        return found or self._restore_soon(address, "its network interface has no link")
+
+    async def _protect(self, address: ServiceAddress, interface_index: int) -> None:
+        if not self._lease_is_valid():
+            raise HoldRefused("this node's lease has expired")
+        holding = AddressHolding(interface_index, address.address, address.prefix_length)
+        await self._holdings.register(self._resource_id, holding)
+        self._registered[address] = holding
+        self._address_table.protect(address.address)
+
+    def _add(self, address: ServiceAddress) -> None:
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired in the meantime")
         try:
-            self._address_table.add(_on_interface(address), on_loss)
+            self._address_table.add(self._on_interface(address), partial(self._restore_soon, address))
         except OSError as problem:
             raise NoInterface(
                 f"address {address.address} cannot be added to network interface {address.interface_name}: {problem}"
             ) from problem
 
-    @override
-    def announce(self, address: ServiceAddress) -> None:
-        def may_announce() -> bool:
-            # The packet filter does not see a packet socket, so check the lease before every packet.
-            return self._lease_is_valid() and self._address_table.holds(_on_interface(address))
+    async def _release(self, address: ServiceAddress) -> None:
+        if address in self._registered:  # otherwise, another resource may have the address
+            self._address_table.remove(self._on_interface(address))
+            await self._holdings.release(self._resource_id, self._registered.pop(address))
 
-        self._stop_announcing(address)
-        work = self._announce(address, may_announce)
-        self._announcements[address] = asyncio.create_task(work, name=f"announce {address.address}")
+    def _on_interface(self, address: ServiceAddress) -> InterfaceAddress:
+        index = self._registered.get(address, address).interface_index
+        return InterfaceAddress(index, address.address, address.prefix_length)
 
-    @override
-    async def remove(self, address: ServiceAddress) -> None:
-        if address not in self._registered:
-            return  # another resource may have the address
-        self._stop_announcing(address)
-        self._address_table.remove(_on_interface(address))
-        holding = self._registered.pop(address, None)
-        if holding is not None:
-            await self._holdings.release(self._resource_id, holding)
+    # ---------------------------------------------------------------- short faults
 
-    async def end_all(self) -> None:
-        """Remove every address of the resource. Raises OSError if the kernel cannot remove an address."""
-        for address in list(self._registered):
-            await self.remove(address)
+    def _restore_soon(self, address: ServiceAddress, why: str) -> bool:
+        """Begin to add an address again. Return False if the resource has not added it, or has lost it for good."""
+        if address in self._watches and address not in self._restorations:
+            work = self._restore(address, self._watches[address], why)
+            self._restorations[address] = asyncio.create_task(work, name=f"restore {address.address}")
+        return address in self._watches
 
-    @override
-    def present(self, address: ServiceAddress) -> bool:
-        return self._address_table.present(_on_interface(address))
+    async def _restore(self, address: ServiceAddress, watch: _Watch, why: str) -> None:
+        clock = asyncio.get_running_loop()
+        began_s = clock.time()
+        while True:
+            await asyncio.sleep(RESTORE_PAUSE_S)
+            problem = await self._add_again(address, watch)
+            if not problem or clock.time() - began_s >= watch.wait_s:
+                break
+        del self._restorations[address]
+        if problem:
+            del self._watches[address]
+            watch.on_loss(problem)
+        else:
+            self.announce(address)
+            self._log(f"{address.address} works again after {clock.time() - began_s:.1f} s ({why})")
 
-    @override
-    def link_up(self, address: ServiceAddress) -> bool:
-        return any(link.index == address.interface_index and link.has_link for link in self._address_table.links())
+    async def _add_again(self, address: ServiceAddress, watch: _Watch) -> str:
+        """Add an address to the interface with the same name. Return why this is not possible now, or ""."""
+        name = address.interface_name
+        try:
+            link = next((link for link in self._address_table.links() if link.name == name), None)
+            if link is None or not link.has_link:
+                return f"network interface {name} {'has no link' if link else 'was removed'}"
+            if watch.has_own_address and not self._has_own_address(address, link.index):
+                return f"network interface {name} has lost its addresses in this subnet"
+            if link.index != self._on_interface(address).interface_index:
+                await self._release(address)
+            # The sentinel removes addresses, too. It is asked again, because it refuses from that moment on.
+            await self._protect(address, link.index)
+            self._add(address)
+        except (FacilityError, OSError) as problem:
+            return str(problem)
+        return ""
+
+    def _has_own_address(self, address: ServiceAddress, interface_index: int) -> bool:
+        return any(
+            one.interface_index == interface_index
+            and not self._address_table.holds(one)
+            and _is_near(address.address, one)
+            for one in self._address_table.addresses()
+        )
+
+    # ---------------------------------------------------------------- interfaces and neighbours
 
     def _own_addresses(
         self, links: dict[int, Link], address: str, prefix_length: int, network: str
@@ -302,18 +241,21 @@ class HostedAddresses(Addresses):
             own = [entry for entry in own if ipaddress.ip_address(entry.address) in subnet]
         return sorted(own, key=lambda entry: (not links[entry.interface_index].has_link, -entry.prefix_length))
 
-    async def _announce(self, address: ServiceAddress, may_announce: Callable[[], bool]) -> None:
-        with contextlib.suppress(OSError):  # the link may go down meanwhile; the address is then reported as lost
-            await self._address_table.neighbours.announce(address.interface_name, address.address, may_announce)
+    async def _announce(self, address: ServiceAddress) -> None:
+        def may_announce() -> bool:
+            # The packet filter does not see a packet socket, so check the lease before every packet.
+            return self._lease_is_valid() and self._address_table.holds(self._on_interface(address))
 
-    def _stop_announcing(self, address: ServiceAddress) -> None:
-        announcement = self._announcements.pop(address, None)
-        if announcement is not None:
-            announcement.cancel()
+        for times_s in itertools.chain([ANNOUNCE_AFTER_S], itertools.repeat((0.0,))):
+            with contextlib.suppress(OSError):  # if the link is down, the address is announced when it returns
+                neighbours = self._address_table.neighbours
+                await neighbours.announce(address.interface_name, address.address, may_announce, times_s)
+            await asyncio.sleep(ANNOUNCE_INTERVAL_S)
 
 
-def _on_interface(address: ServiceAddress) -> InterfaceAddress:
-    return InterfaceAddress(address.interface_index, address.address, address.prefix_length)
+def _cancel(tasks: dict[ServiceAddress, asyncio.Task[None]], address: ServiceAddress) -> None:
+    if (task := tasks.pop(address, None)) is not None:
+        task.cancel()
 
 
 def _is_near(address: str, own: InterfaceAddress) -> bool:

@@ -23,6 +23,7 @@ from quorate.resource_host.context import LOG_LINES, LOG_TEXT_LIMIT, InstanceCon
 from quorate.resource_host.health_check import RepeatedCheck
 from quorate.resource_host.program_reports import ProgramReports
 from quorate.resource_host.replica import HostedReplica
+from quorate.resource_host.short_faults import start_patiently
 from quorate.resource_host.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.type_code import Allowance, call_type, readable
 from quorate.resource_host.type_end import TypeEnd
@@ -73,6 +74,8 @@ class Instance:
         """What the programs of the resource have reported since the last start."""
         self._has_start_note = False
         self._probed_token = 0
+        self._lost_network_token = 0
+        """The assignment under which the resource has just lost its network, and has waited for it already."""
         self._resource_host = resource_host
         self._waiting_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
         self.resource = phases.HostedResource(_intervals(spec, kind), since_s=boot_time_s(), maintained=spec.maintained)
@@ -151,6 +154,8 @@ class Instance:
     def handle_event(self, event: phases.Event) -> None:
         """Pass an event to the state machine of the resource, and carry out the effects."""
         self.resource, effects = state_machine.step(self.resource, event, boot_time_s())
+        if self.resource.shown.failure is FailureKind.NETWORK_LOSS:
+            self._lost_network_token = self.token
         still = self.resource.phase is phases.Phase.OFFLINE
         self.note_held()
         if self.resource.phase in (phases.Phase.STOPPING, phases.Phase.TERMINATING):
@@ -280,7 +285,12 @@ class Instance:
             case phases.CallOnline():
                 self._forget_reports()
                 self._use_waiting_properties()
-                self._calls.spawn("online", self._pending(phases.Call.ONLINE, self._come_online, ReportedState.FAILED))
+                start = self._come_online
+                # Without a wait, the group goes on with another alternative, or on another node.
+                if not self.spec.is_alternative and self._lost_network_token != self.token:
+                    start = partial(start_patiently, start, self._context.report_progress)
+                self._lost_network_token = 0
+                self._calls.spawn("online", self._pending(phases.Call.ONLINE, start, ReportedState.FAILED))
             case phases.CallOffline():
                 self._calls.spawn(
                     "offline", self._pending(phases.Call.OFFLINE, self._go_offline, ReportedState.OFFLINE)

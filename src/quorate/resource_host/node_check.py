@@ -16,7 +16,8 @@ from typing import Final
 from quorate.adapters.neighbours import Neighbours
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
-from quorate.resource_host.addresses import AddressTable, HostedAddresses
+from quorate.resource_host.address_table import AddressTable
+from quorate.resource_host.addresses import HostedAddresses
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.mounts import find_source
 from quorate.resource_host.type_code import call_type, readable
@@ -75,7 +76,7 @@ class _LookingContext(RecordingContext):
         world, holdings = World(grants_holdings=False), HoldingsClient("node check", None)
         table = AddressTable(None)
         table.neighbours = Neighbours(ignores_probes=True)  # all possible owners ask for the address at the same time
-        self.addresses = HostedAddresses("", table, holdings, lambda: False)
+        self.addresses = HostedAddresses("", table, holdings, lambda: False, self.log)
         self.units = _VisibleUnits(world, HostedUnits("", holdings, lambda: False))
         self.processes = MemoryProcesses(world)
         self.mounts = _VisibleMounts(world)

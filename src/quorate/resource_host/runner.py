@@ -30,7 +30,8 @@ from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host import phases
-from quorate.resource_host.addresses import AddressTable, HostedAddresses
+from quorate.resource_host.address_table import AddressTable
+from quorate.resource_host.addresses import HostedAddresses
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.holdings import HoldingsClient
@@ -225,7 +226,7 @@ class Runner:
         processes = HostedProcesses(
             resource_id, self._launcher, self._holdings, lease_is_valid, extra_environment, log_output, socket
         )
-        addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid)
+        addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid, log_output)
         units = HostedUnits(resource_id, self._holdings, lease_is_valid)
         mounts = HostedMounts(resource_id, self._holdings, lease_is_valid, log_output)
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)

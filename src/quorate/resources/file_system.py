@@ -25,7 +25,7 @@ from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeo
 from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
 from quorate.sdk.mounts import DeviceMissing, MountedElsewhere, MountFailed
 from quorate.sdk.overriding import override
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceType
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, MissingForNow, ResourceFailed, ResourceType
 
 MANIFEST: Final = Manifest(
     name="file_system",
@@ -136,7 +136,7 @@ class FileSystem(ResourceType):
                 await reserve(self.context, self._device, settings.reservation)
             await self.context.mounts.mount(self._device, settings.mount_point, settings.file_system, settings.options)
         except DeviceMissing as problem:
-            raise CannotComeOnlineHere(str(problem)) from problem
+            raise MissingForNow(str(problem)) from problem
         except MountedElsewhere as problem:  # on another node, it would be mounted a second time
             raise CannotComeOnlineAnywhere(str(problem)) from problem
         except MountFailed as problem:

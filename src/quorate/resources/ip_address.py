@@ -19,12 +19,12 @@ import msgspec
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
-from quorate.sdk.facilities import FacilityError, NoInterface, ServiceAddress
+from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, NoInterface, ServiceAddress
 from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
-    CannotComeOnlineHere,
     Json,
+    MissingForNow,
     ResourceFailed,
     ResourceProblem,
     ResourceType,
@@ -80,6 +80,15 @@ MANIFEST: Final = Manifest(
             "the subnet",
         ),
         PropertyDefinition(
+            name="interface_wait_ms",
+            kind=PropertyKind.INTEGER,
+            unit="ms",
+            default=SHORT_FAULT_MS,
+            minimum=0,
+            maximum=60_000,
+            words="how long the resource stays online if its network interface loses its link or its addresses",
+        ),
+        PropertyDefinition(
             name="probe_limit_ms",
             kind=PropertyKind.INTEGER,
             unit="ms",
@@ -108,6 +117,7 @@ class Settings(msgspec.Struct, frozen=True):
     subnet_mask: str
     prefix_length: int
     network: str
+    interface_wait_ms: int
     probe_limit_ms: int
     probe_fresh_ms: int
 
@@ -199,7 +209,7 @@ class IpAddress(ResourceType):
                 "again",
                 level="warning",
             )
-        await self.context.addresses.add(address, self._lost)
+        await self.context.addresses.add(address, self._lost, settings.interface_wait_ms)
         self.context.addresses.announce(address)
         if self._unverified:
             self._verification = asyncio.create_task(self._verify(address, settings.probe_limit_ms))
@@ -264,7 +274,7 @@ class IpAddress(ResourceType):
         try:
             return self.context.addresses.find_interface(settings.address, bits, settings.network)
         except NoInterface as problem:
-            raise CannotComeOnlineHere(str(problem)) from problem
+            raise MissingForNow(str(problem)) from problem
 
     async def _probe(self, address: ServiceAddress, limit_ms: int) -> tuple[str | None, float]:
         """Return the hardware address of the machine that has the address, and the time of this result."""

@@ -23,6 +23,7 @@ from quorate.sdk.facilities import CallEnd, HoldRefused, Program
 from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import (
     CannotComeOnlineHere,
+    MissingForNow,
     ResourceFailed,
     ResourceType,
 )
@@ -231,7 +232,7 @@ class LvmVolumeGroup(ResourceType):
         if end.exit_code == PROGRAM_MISSING:
             raise CannotComeOnlineHere("the program lvm is missing on this node; install the Debian package lvm2")
         if end.exit_code:
-            raise CannotComeOnlineHere(
+            raise MissingForNow(
                 f"this node cannot read the volume group {group}. To see the reason, run: vgs --foreign {group}"
             )
         return msgspec.json.decode(end.output, type=_Answer).report[0]

@@ -25,7 +25,7 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.single_calls import call_alone
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
 from quorate.sdk.overriding import override
-from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
+from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed, ResourceType
 
 CALL_LIMIT_MS: Final = 60_000
 MIGRATION_LIMIT_MS: Final = 3_600_000
@@ -237,7 +237,7 @@ class VirtualMachine(ResourceType):
             return False
         try:
             state = await self._state(self.read_settings(Settings).domain)
-        except CannotComeOnlineHere as problem:  # a restart of libvirt does not concern the virtual machine
+        except MissingForNow as problem:  # a restart of libvirt does not concern the virtual machine
             self.context.log(str(problem), level="warning")
             return True
         if not state.startswith("running"):
@@ -250,7 +250,7 @@ class VirtualMachine(ResourceType):
         if end.exit_code == 0:
             return "" if end.output.startswith("shut off") else " ".join(end.output.split())
         if "failed to connect" in end.output:
-            raise CannotComeOnlineHere(f"libvirt does not answer on this node: {end.text}")
+            raise MissingForNow(f"libvirt does not answer on this node: {end.text}")
         return ""
 
     async def _read_mark(self, domain: str) -> str:

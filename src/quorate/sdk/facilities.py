@@ -18,7 +18,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Literal, Protocol
+from typing import Final, Literal, Protocol
+
+SHORT_FAULT_MS: Final = 5_000
+"""The time for which a missing network interface or disk is waited for, before the fault counts as a lasting one."""
 
 
 class FacilityError(Exception):
@@ -269,16 +272,17 @@ class Addresses(Protocol):
         """
         ...
 
-    async def add(self, address: ServiceAddress, on_loss: Callable[[str], None]) -> None:
+    async def add(self, address: ServiceAddress, on_loss: Callable[[str], None], wait_ms: int = SHORT_FAULT_MS) -> None:
         """Add the address to the interface, with a lifetime that the host renews while the lease is valid.
 
-        `on_loss` is called in the event loop, with a reason, if the link goes down or the address is removed. Raise
-        HoldRefused if the address is not protected.
+        If the link goes down or somebody removes the address, the host adds and announces it again as soon as it can.
+        Meanwhile, `present` and `link_up` stay True. If this takes longer than `wait_ms`, `on_loss` is called in the
+        event loop, with a reason. Raise HoldRefused if the address is not protected.
         """
         ...
 
     def announce(self, address: ServiceAddress) -> None:
-        """Announce the address to the machines of its network, now and several times later. Return at once."""
+        """Announce the address to the machines of its network, now and then once a minute. Return at once."""
         ...
 
     async def remove(self, address: ServiceAddress) -> None:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.sdk.facilities import (
+    SHORT_FAULT_MS,
     Addresses,
     CallEnd,
     CannotStart,
@@ -226,7 +227,7 @@ class MemoryAddresses(Addresses):
         return self._world.answering.get(address.address)
 
     @override
-    async def add(self, address: ServiceAddress, on_loss: Callable[[str], None]) -> None:
+    async def add(self, address: ServiceAddress, on_loss: Callable[[str], None], wait_ms: int = SHORT_FAULT_MS) -> None:
         self.calls.append("add")
         if address.address not in self.protected:
             raise HoldRefused("the address is not protected")

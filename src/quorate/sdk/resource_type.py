@@ -16,6 +16,7 @@ The methods of a resource type can raise these errors:
     ResourceProblem
     ├── ResourceFailed              this attempt failed: the restart policy restarts or moves the resource
     ├── CannotComeOnlineHere        not possible on this node now: the resource moves, and no restart is counted
+    │   └── MissingForNow           the same, but only after `online` was tried again for 5 s
     └── CannotComeOnlineAnywhere    not possible on any node now: the resource waits for the administrator
     UnknownVerb                     `control` does not know the verb
     any other exception             treated as ResourceFailed, with the traceback in the log
@@ -61,6 +62,13 @@ class ResourceFailed(ResourceProblem):
 
 class CannotComeOnlineHere(ResourceProblem):
     """Raised if the resource cannot start on this node now, however often it is tried (behaviours 03 §1, 127)."""
+
+
+class MissingForNow(CannotComeOnlineHere):
+    """Raised by `online` if this node lacks something that can return by itself, such as an interface or a disk.
+
+    The host calls `online` again and again for 5 s. Only then does the error count.
+    """
 
 
 class CannotComeOnlineAnywhere(ResourceProblem):

@@ -149,6 +149,8 @@ class Open(_Message, frozen=True, tag="open"):
 
     The resource type gets a notice of each change.
     """
+    is_alternative: bool = False
+    """True if the group can do without this resource, because it is only needed as one of several alternatives."""
     secrets: dict[str, Secret] = {}
     """The encrypted secret properties. The host decrypts a secret property when the resource type asks for it."""
     cluster: str = ""

@@ -191,7 +191,7 @@ class SentinelEnd:
         with connection, contextlib.suppress(ConnectionError):  # the host may end at any time
             while data := connection.recv(4096):
                 for message in splitter.feed(data):
-                    if isinstance(message, Register) and self.grants:
+                    if isinstance(message, Register) and self.grants and message.holding not in self.held:
                         self.held.append(message.holding)
                     if isinstance(message, Release) and message.holding in self.held:
                         self.held.remove(message.holding)

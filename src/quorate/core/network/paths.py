@@ -59,6 +59,15 @@ class PathState:
     """True if heartbeats pass, but large packets are lost in at least one direction."""
 
 
+def has_healed(before: Iterable[PathState], now: Iterable[PathState]) -> bool:
+    """Return True if a path that was lost works again.
+
+    Machines behind the fault may have forgotten where the service addresses are, or have learned a former owner.
+    """
+    lost = {(path.node, path.network) for path in before if not path.heard}
+    return any(path.heard and (path.node, path.network) in lost for path in now)
+
+
 def best_networks_first(node: int, networks: Iterable[str], paths: Iterable[PathState]) -> list[str]:
     """Return the networks in the order in which a connection to `node` should try them.
 

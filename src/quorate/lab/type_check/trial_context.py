@@ -10,7 +10,8 @@ from pathlib import Path
 from quorate.adapters.process.launcher import Launcher
 from quorate.lab.type_check.trial_cluster import NODE, TrialCluster
 from quorate.model.resources.properties import PropertyValue
-from quorate.resource_host.addresses import AddressTable, HostedAddresses
+from quorate.resource_host.address_table import AddressTable
+from quorate.resource_host.addresses import HostedAddresses
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.mounts import HostedMounts
 from quorate.resource_host.processes import HostedProcesses
@@ -48,7 +49,7 @@ class LabContext(RecordingContext):
             self.socket,
         )
         self.address_table = AddressTable(None)
-        self.addresses = HostedAddresses(self.resource_id, self.address_table, holdings, self._lease_is_valid)
+        self.addresses = HostedAddresses(self.resource_id, self.address_table, holdings, self._lease_is_valid, self.log)
         self.units = HostedUnits(self.resource_id, holdings, self._lease_is_valid)
         self.mounts = HostedMounts(self.resource_id, holdings, self._lease_is_valid, self.lines.append)
         self.stored_values = HostedValues(self._cluster.answer)

@@ -4,7 +4,8 @@ A dependency expression says which resources must be online before another one.
 
 An expression consists of parts that are joined by `and`. Each part is one resource, or alternatives in parentheses:
 `([a] or [b]) and [c]`. In Python, an expression is a tuple of parts, and each part is a tuple of alternatives. `AND`
-means the same as `and`. The text is read once, and every error is reported with its position.
+means the same as `and`. If there is no `and`, the parentheses can be left out. The text is read once, and every error
+is reported with its position.
 """
 
 from __future__ import annotations
@@ -45,6 +46,9 @@ class _Reader:
         self.at = 0
 
     def read(self) -> Expression:
+        words = {word.casefold() for word, _ in self.tokens}
+        if "or" in words and words.isdisjoint({"and", "(", ")"}):
+            self.tokens = [("(", 1), *self.tokens, (")", self.end)]
         parts = [self._part()]
         while self.at < len(self.tokens):
             word, place = self._next()
@@ -115,6 +119,19 @@ def format_dependency(expression: Expression, name_of: Callable[[str], str] = st
 def providers(expression: Expression) -> tuple[str, ...]:
     """Return every resource in the expression once."""
     return tuple(dict.fromkeys(entry for part in expression for entry in part))
+
+
+def alternatives(dependencies: Mapping[str, Expression]) -> set[str]:
+    """Return the resources that others need only as one of several alternatives, or only for such an alternative."""
+    needed_by: dict[str, set[str]] = {}
+    for resource, expression in dependencies.items():
+        for part in expression:
+            for provider in part:
+                needed_by.setdefault(provider, set()).update([resource] if len(part) == 1 else [])
+    found: set[str] = set()
+    while more := {provider for provider, users in needed_by.items() if users <= found} - found:
+        found |= more
+    return found
 
 
 def find_cycle(dependencies: Mapping[str, Iterable[str]]) -> tuple[str, ...]:

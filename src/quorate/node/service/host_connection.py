@@ -42,6 +42,7 @@ class RelatedNames(LocalValue):
     depends_on: Mapping[str, str] = {}
     cluster: str = ""
     node: str = ""
+    is_alternative: bool = False
 
 
 NO_RELATED_NAMES: Final = RelatedNames()
@@ -235,6 +236,10 @@ class HostConnection:
         """Tell the host what the replica of an open resource must do now."""
         self._write(step)
 
+    def announce(self, resource: str) -> None:
+        """Tell the host to announce the address of an IP Address resource to the neighbours again."""
+        self._write(channel.Control(0, resource, "announce"))
+
     def prepare(self, spec: ResourceSpec) -> None:
         """Tell the host that the resource may soon come online on this node."""
         self._open(spec)
@@ -318,4 +323,5 @@ def open_message(
         secrets=spec.secrets,
         cluster=related_names.cluster,
         node=related_names.node,
+        is_alternative=related_names.is_alternative,
     )

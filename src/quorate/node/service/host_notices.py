@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from quorate.core.group_run import Respecify
 from quorate.core.reasons import node_name
 from quorate.model import keys
-from quorate.model.resources.dependency import providers
+from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.node.service.decisions.outputs import SHARED
@@ -46,6 +46,8 @@ class HostNotices:
             names,
             view.cluster.record.name if view.cluster is not None else "",
             node_name(view, self._decisions.node),
+            spec.id
+            in alternatives({own: one.depends_on for own, one in view.resources_of.get(spec.group, {}).items()}),
         )
 
     def node_name(self, node: int) -> str:

@@ -145,6 +145,14 @@ class HostConnections:
                         )  # the host must know the present action for a failed stop
                     connection.send(command)
 
+    def announce_addresses(self) -> None:
+        """Let the hosts announce all service addresses of this node to the neighbours again."""
+        known = self._decisions.view.resources
+        for connection in self._connections.values():
+            for resource in connection.present & known.keys():
+                if known[resource].record.type == "ip_address":
+                    connection.announce(resource)
+
     def tell_replica(self, wanted: ReplicaOrder) -> None:
         """Tell the host of a replicated resource what its replica must do now."""
         spec, view = wanted.spec, self._decisions.view

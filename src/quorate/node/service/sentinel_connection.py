@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 from quorate.core.authority.messages import Report
+from quorate.core.network.paths import has_healed
 from quorate.model.base import LocalValue
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_health import MemberHealthTask
@@ -93,6 +94,8 @@ class SentinelMessages(LocalValue):
                     self.member_health.process(running.get("etcd", 0))
                     self.hosts.running(running)
                 case channel.Paths(paths=paths, duplicate_nodes=duplicate_nodes):
+                    if has_healed(self.decisions.paths, paths):
+                        self.hosts.announce_addresses()
                     self.decisions.paths_measured(paths, duplicate_nodes)
             self.run_loop.step()
         log.warning("sentinel connection", detail="the connection to the sentinel was lost, so the service ends")

@@ -1,0 +1,172 @@
+"""Keep the service addresses of one resource host on their interfaces, and notice when the kernel loses one.
+
+The kernel removes an address after ADDRESS_LIFETIME_S seconds. The watchdog thread extends this time while the lease is
+valid, so the address stays even if the event loop is blocked. If the whole resource host has ended or hangs, the kernel
+removes the address some seconds later. The packet filter blocks the address much earlier, at the end of the lease.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import threading
+from collections.abc import Callable
+from typing import Final, assert_never
+
+from quorate.adapters.neighbours import Neighbours
+from quorate.adapters.netlink import (
+    AddressAdded,
+    AddressRemoved,
+    InterfaceAddress,
+    Link,
+    LinkChanged,
+    NetworkChange,
+    NetworkChangeSocket,
+    RouteSocket,
+)
+from quorate.adapters.packet_filter import AddressGuard, GuardError
+from quorate.sdk.facilities import HoldRefused
+from quorate.wire.lease_page import boot_time_s
+
+ADDRESS_LIFETIME_S: Final = 10
+"""Seconds until the kernel removes an address.
+
+This time is longer than the longest lease (profile `wide`: 5 s). With a shorter time, a healthy address would be lost
+if the machine hangs for a moment.
+"""
+
+PROLONG_INTERVAL_S: Final = 2.0
+KNOWN_S: Final = 0.2
+"""At least so many seconds, the interfaces and addresses that the kernel has listed count as current."""
+READING_SHARE: Final = 0.05
+"""The largest part of its time that a node spends on reading them. With hundreds of addresses, that takes long."""
+
+
+class AddressTable:
+    """Adds, extends and removes the addresses of one resource host.
+
+    The sockets to the kernel are opened at the first use, because most resource hosts have no address.
+    """
+
+    def __init__(self, guard_table: str | None) -> None:
+        self._guard_table = guard_table
+        self._guard: AddressGuard | None = None
+        self._route: RouteSocket | None = None
+        self._news: NetworkChangeSocket | None = None
+        self._held: dict[InterfaceAddress, Callable[[str], object]] = {}
+        self._lock = threading.Lock()  # the watchdog thread must not extend an address that the loop is deleting
+        self._prolonged_s = 0.0
+        self.neighbours = Neighbours()
+        self._links: list[Link] = []
+        self._known: dict[InterfaceAddress, None] = {}
+        self._known_until_s = 0.0
+
+    def links(self) -> list[Link]:
+        """Return the network interfaces of this node."""
+        self._read_again()
+        return self._links
+
+    def addresses(self) -> list[InterfaceAddress]:
+        """Return the IP addresses of this node."""
+        self._read_again()
+        return list(self._known)
+
+    def _read_again(self) -> None:
+        """Ask the kernel for all interfaces and addresses, unless the last answer is still current.
+
+        A node can have hundreds of addresses that come online or are checked together.
+        """
+        began_s = boot_time_s()
+        if began_s >= self._known_until_s:
+            with self._lock:
+                self._links, self._known = self._routes().links(), dict.fromkeys(self._routes().addresses())
+            ended_s = boot_time_s()
+            self._known_until_s = ended_s + max(KNOWN_S, (ended_s - began_s) / READING_SHARE)
+
+    def present(self, address: InterfaceAddress) -> bool:
+        """Return True if this node has the address on this interface."""
+        self._read_again()
+        return address in self._known
+
+    def protect(self, address: str) -> None:
+        """Protect an address with the packet filter. Raises HoldRefused."""
+        if self._guard_table is None:
+            return
+        try:
+            if self._guard is None:
+                self._guard = AddressGuard(self._guard_table)
+            self._guard.protect(address)
+        except GuardError as problem:
+            raise HoldRefused(str(problem)) from problem
+
+    def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
+        """Add an address to its interface, and watch it. Raises OSError."""
+        if self._news is None:
+            self._news = NetworkChangeSocket(self._handle_news)
+            asyncio.get_running_loop().add_reader(self._news.fileno(), self._news.read)
+        with self._lock:
+            with contextlib.suppress(OSError):  # only for IPv4; without it, lost addresses come online again
+                self._routes().keep_secondaries(address.interface_index)
+            self._routes().add_address(address, ADDRESS_LIFETIME_S)
+            self._held[address] = on_loss
+        self._known[address] = None
+
+    def remove(self, address: InterfaceAddress) -> None:
+        """Remove an address from its interface, then from the packet filter. Raises OSError."""
+        with self._lock:
+            self._held.pop(address, None)
+            self._routes().delete_address(address)
+        self._known.pop(address, None)
+        if self._guard is not None:
+            with contextlib.suppress(GuardError):
+                self._guard.unprotect(address.address)
+
+    def holds(self, address: InterfaceAddress) -> bool:
+        """Return True if this resource host has added the address to an interface and has not removed it."""
+        return address in self._held
+
+    def refresh(self, now_s: float, lease_is_valid: bool) -> None:
+        """Extend the lifetimes of the addresses if the lease is valid.
+
+        The watchdog thread calls this function regularly.
+        """
+        if not lease_is_valid or not self._held or now_s < self._prolonged_s + PROLONG_INTERVAL_S:
+            return
+        self._prolonged_s = now_s
+        with self._lock:
+            for address in list(self._held):
+                with contextlib.suppress(OSError):  # the interface may be missing; health checks notice that
+                    self._routes().add_address(address, ADDRESS_LIFETIME_S)
+
+    def close(self) -> None:
+        """Close all sockets."""
+        self.neighbours.close()
+        if self._news is not None:
+            asyncio.get_running_loop().remove_reader(self._news.fileno())
+            self._news.close()
+        for opened in (self._route, self._guard):
+            if opened is not None:
+                opened.close()
+
+    def _routes(self) -> RouteSocket:
+        if self._route is None:
+            self._route = RouteSocket()
+        return self._route
+
+    def _handle_news(self, news: NetworkChange) -> None:
+        match news:
+            case LinkChanged(index, has_link):
+                self._known_until_s = 0.0
+                for address, on_loss in list(self._held.items()):
+                    if index == address.interface_index and not has_link:
+                        on_loss("its network interface has lost its link")
+            case AddressRemoved(index, gone):
+                self._known_until_s = 0.0
+                for address in [one for one in self._held if (one.interface_index, one.address) == (index, gone)]:
+                    with self._lock:
+                        on_loss = self._held.pop(address)
+                    on_loss("the address was removed from its network interface")
+            case AddressAdded():
+                pass
+            case _ as unreachable:
+                assert_never(unreachable)

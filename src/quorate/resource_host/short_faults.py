@@ -1,0 +1,26 @@
+"""Repeat the start of a resource while something that it needs is missing for a moment (decision 0217)."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from quorate.sdk.facilities import SHORT_FAULT_MS
+from quorate.sdk.resource_type import MissingForNow
+
+PAUSE_S: Final = 0.2
+
+
+async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable[[str], None]) -> None:
+    """Call `start` until it no longer raises MissingForNow. After SHORT_FAULT_MS, pass this error on."""
+    clock = asyncio.get_running_loop()
+    end_s = clock.time() + SHORT_FAULT_MS / 1000
+    while True:
+        try:
+            return await start()
+        except MissingForNow as problem:
+            if clock.time() >= end_s:
+                raise
+            report(f"waiting: {problem}")
+        await asyncio.sleep(min(PAUSE_S, end_s - clock.time()))
