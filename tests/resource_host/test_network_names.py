@@ -80,6 +80,20 @@ async def test_update_replaces_all_addresses_of_the_name_and_deletion_removes_on
     assert deletion == [*replacement[:2], f"update delete {NAME} {kind} {address}", "send"]
 
 
+async def test_name_gets_the_one_of_its_addresses_that_is_online_on_its_node() -> None:
+    properties: dict[str, PropertyValue] = {**PROPERTIES, "key": KEY, "other_addresses": ["198.51.100.7"]}
+    context = MemoryContext(complete_properties(MANIFEST, properties), World(), {"key": KEY})
+    instance, online = NetworkName(context), context.addresses.present_addresses
+    for addresses, call in ((["198.51.100.7"], instance.online), ([], instance.is_alive), (["192.0.2.7"], instance.is_alive)):
+        online.clear()
+        online.update(dict.fromkeys(addresses, print))
+        await call()
+        await asyncio.sleep(0)
+    await instance.terminate()
+    added = [call.splitlines()[-2] for sandbox in context.processes.sandboxes for call in sandbox.calls]
+    assert added == [f"update add {NAME} 60 A 198.51.100.7", f"update add {NAME} 60 A 192.0.2.7"]
+
+
 async def test_secret_key_is_not_shown_if_nsupdate_prints_it() -> None:
     world = World(answer_call=lambda *_: (1, False), output=f"could not create key from {KEY}: bad base64 encoding")
     context = await updates_of(world, PROPERTIES, "online")

@@ -136,6 +136,11 @@ class HostedAddresses(Addresses):
         return found or self._restore_soon(address, "the address is missing on its network interface")
 
     @override
+    def is_on_node(self, address: str) -> bool:
+        wanted = str(ipaddress.ip_address(address))
+        return any(one.address == wanted for one in self._address_table.addresses())
+
+    @override
     def link_up(self, address: ServiceAddress) -> bool:
         index = self._on_interface(address).interface_index
         found = any(link.index == index and link.has_link for link in self._address_table.links())

@@ -6,8 +6,8 @@ record or the address.
 
 If a property is changed, the new value is used within a few seconds, without a restart.
 
-`offline` leaves the record as it is, because the next owner of the group has the same address. Only `deleted` removes
-the record.
+`offline` leaves the record as it is, because the next owner of the group has the same address, or updates the record.
+Only `deleted` removes the record.
 """
 
 from __future__ import annotations
@@ -65,6 +65,13 @@ MANIFEST: Final = Manifest(
             required=True,
             example="address=192.0.2.7",
             words="IPv4 or IPv6 address that the name gets; all its other addresses are deleted",
+        ),
+        _property(
+            name="other_addresses",
+            kind=PropertyKind.STRINGS,
+            form=PropertyForm.IP_ADDRESS,
+            default=[],
+            words="addresses of the group in other subnets; the name gets the first of all addresses that its node has",
         ),
         _property(
             name="server",
@@ -130,6 +137,7 @@ class Settings(msgspec.Struct, frozen=True):
 
     name: str
     address: str
+    other_addresses: list[str]
     server: str
     port: int
     zone: str
@@ -137,10 +145,10 @@ class Settings(msgspec.Struct, frozen=True):
     key_name: str
     key_algorithm: str
 
-    @property
-    def record_type(self) -> str:
-        """Return the type of the DNS record that can hold the address."""
-        return "A" if ipaddress.ip_address(self.address).version == 4 else "AAAA"
+
+def _record_of(address: str) -> str:
+    """Return the type and the data of the DNS record for an address."""
+    return f"{'A' if ipaddress.ip_address(address).version == 4 else 'AAAA'} {address}"
 
 
 class NetworkName(ResourceType):
@@ -156,7 +164,7 @@ class NetworkName(ResourceType):
     @override
     async def online(self) -> None:
         """Start to update the record in the background."""
-        await self._publish(self.read_settings(Settings))
+        await self._publish(self._wanted())
 
     @override
     async def offline(self) -> None:
@@ -181,11 +189,21 @@ class NetworkName(ResourceType):
     async def is_alive(self) -> bool:
         """Return True while the resource is online. A failure of DNS is reported in another way.
 
-        If the properties have changed, begin to publish them.
+        If the properties have changed, or another of the addresses is online, begin to publish that.
         """
-        if self._updates is not None and self.read_settings(Settings) != self._published:
-            await self._publish(self.read_settings(Settings))
+        if self._updates is not None and (wanted := self._wanted()) != self._published:
+            await self._publish(wanted)
         return self._updates is not None
+
+    def _wanted(self) -> Settings:
+        """Return the settings, with the address that the name must get on this node as `address`."""
+        settings = self.read_settings(Settings)
+        every = [settings.address, *settings.other_addresses]
+        # An address can be missing for a moment. Meanwhile, the name must not lead to another subnet.
+        last = [self._published.address] if self._published is not None and self._published.address in every else []
+        here = [address for address in every if len(every) == 1 or self.context.addresses.is_on_node(address)]
+        chosen = (here or last or every)[0]
+        return msgspec.structs.replace(settings, address=chosen, other_addresses=[one for one in every if one != chosen])
 
     async def _publish(self, settings: Settings) -> None:
         """Start to update the record in the background."""
@@ -195,8 +213,9 @@ class NetworkName(ResourceType):
         self._updates = asyncio.create_task(self._keep_updated(settings, former))
 
     async def _delete(self, settings: Settings) -> None:
-        deletion = f"update delete {settings.name} {settings.record_type} {settings.address}"
-        if problem := await self._send(settings, deletion):
+        every = (settings.address, *settings.other_addresses)
+        deletions = (f"update delete {settings.name} {_record_of(address)}" for address in every)
+        if problem := await self._send(settings, *deletions):
             self.context.log(f"the DNS record {settings.name} was not deleted: {problem}", level="warning")
 
     async def _keep_updated(self, settings: Settings, former: Settings | None) -> None:
@@ -210,7 +229,7 @@ class NetworkName(ResourceType):
             f"prereq nxrrset {settings.name} CNAME",  # the server would ignore the update without an error
             f"update delete {settings.name} A",
             f"update delete {settings.name} AAAA",
-            f"update add {settings.name} {settings.ttl_s} {settings.record_type} {settings.address}",
+            f"update add {settings.name} {settings.ttl_s} {_record_of(settings.address)}",
         )
         pause_s = FIRST_PAUSE_S
         while True:

@@ -296,6 +296,10 @@ class Addresses(Protocol):
         """Return True if the interface has the address."""
         ...
 
+    def is_on_node(self, address: str) -> bool:
+        """Return True if any interface of this node has this IP address, also for another resource."""
+        ...
+
     def link_up(self, address: ServiceAddress) -> bool:
         """Return True if the interface is up and has a carrier."""
         ...

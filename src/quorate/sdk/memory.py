@@ -250,6 +250,10 @@ class MemoryAddresses(Addresses):
         return address.address in self.present_addresses
 
     @override
+    def is_on_node(self, address: str) -> bool:
+        return address in self.present_addresses
+
+    @override
     def link_up(self, address: ServiceAddress) -> bool:
         return self._world.link_up
 
