@@ -92,6 +92,7 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     states = [
         (shown_fact(view, resource).state, not resource.critical and should_be_online(resource, intent))
         for resource in members
+        if not shown_fact(view, resource).is_spare
     ]
     counting = [state for state, is_failure_ignored in states if not (is_failure_ignored and state in STOPPED_STATES)]
     found = group_state(counting or [state for state, _ in states] or ["offline"])
@@ -134,6 +135,8 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
         known = fact.resources.get(resource.id)
         if known is None:
             return False
+        if known.is_spare:
+            continue
         if should_be_online(resource, intent) != (known.state == "online") and not is_failure_ignored(view, resource):
             return False
         if not should_be_online(resource, intent) and known.state not in STOPPED_STATES:

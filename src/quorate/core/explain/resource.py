@@ -139,7 +139,7 @@ def _waits(
 ) -> list[str]:
     """Return what prevents the resource from reaching its desired state."""
     state = fact.resources.get(resource.id) if fact is not None else None
-    if not wanted or (state is not None and state.state == "online") or now is None:
+    if not wanted or (state is not None and (state.state == "online" or state.is_spare)) or now is None:
         return []
     sentences: list[str] = []
     owner = node_name(view, now.owner)

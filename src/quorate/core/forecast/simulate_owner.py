@@ -47,6 +47,7 @@ def has_nothing_to_do(view: ClusterView, now: Assignment) -> bool:
     return not asked and all(
         known.state == ("online" if should_be_online(members[r], intent) else "offline") and not known.flags.embedded
         for r, known in fact.resources.items()
+        if not known.is_spare
     )
 
 

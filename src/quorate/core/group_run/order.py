@@ -44,6 +44,8 @@ class ResourceOrder:
         self._will_start_known: dict[str, bool] = {}
         self._may_come_online_known: dict[str, bool] = {}
         self._affects_group_known: dict[str, bool] = {}
+        self._has_substitute_known: dict[str, bool] = {}
+        self._cannot_run_here_known: dict[str, bool] = {}
         self.staying_online = self._find_staying_online()
         """Resources that are online and may stay online, because they should be online and their dependencies are met
         (D-2, D-3)."""
@@ -147,12 +149,45 @@ class ResourceOrder:
     def _find_affects_group(self, resource: str) -> bool:
         users = [(other, part) for other, part in self._users.get(resource, ()) if self._wanted[other.id]]
         has_alternative = [any(self._may_come_online(p) for p in part if p != resource) for _, part in users]
-        if self._members[resource].critical and not (users and all(has_alternative)):
+        if self._members[resource].critical and not self._has_substitute(resource):
             return True
         return any(
             not has_other_provider and self.affects_group(other.id)
             for (other, _), has_other_provider in zip(users, has_alternative, strict=True)
         )
+
+    def is_spare(self, resource: str) -> bool:
+        """Return True if the resource cannot run on this node, and the group uses an alternative instead.
+
+        An example is the address for another subnet. A resource that has worked here and then failed is no spare.
+        """
+        return self._cannot_run_here(resource) and self._has_substitute(resource)
+
+    def _cannot_run_here(self, resource: str) -> bool:
+        if resource not in self._cannot_run_here_known:
+            self._cannot_run_here_known[resource] = False  # in case the dependencies form a circle
+            self._cannot_run_here_known[resource] = self._find_cannot_run_here(resource)
+        return self._cannot_run_here_known[resource]
+
+    def _find_cannot_run_here(self, resource: str) -> bool:
+        run = self._runs.get(resource)
+        if run is None or resource not in self._members or not self._wanted[resource] or run.failures:
+            return False
+        if run.state == "offline":
+            return any(all(map(self._cannot_run_here, part)) for part in self._members[resource].depends_on)
+        is_tried_again = run.state == "starting" and run.counts.no_restart_reason == "cannot"
+        return run.state == "cannot_here" or is_tried_again
+
+    def _has_substitute(self, resource: str) -> bool:
+        """Return True if each user of the resource has an alternative to it, or has a substitute itself."""
+        if resource not in self._has_substitute_known:
+            self._has_substitute_known[resource] = False  # in case the dependencies form a circle
+            users = [(other, part) for other, part in self._users.get(resource, ()) if self._wanted[other.id]]
+            self._has_substitute_known[resource] = bool(users) and all(
+                any(self._may_come_online(p) for p in part if p != resource) or self._has_substitute(other.id)
+                for other, part in users
+            )
+        return self._has_substitute_known[resource]
 
     def _may_come_online(self, resource: str) -> bool:
         """Return True if the resource is online, or may still come online without the help of a person."""

@@ -46,6 +46,8 @@ class ResourceRun(MutableState):
     failing: str = ""
     """Why the resource is being ended as if it had failed; empty if it is not being ended in this way."""
     failing_for_good: bool = False
+    is_spare: bool = False
+    """As in `ResourceFact`."""
     last_fail_request: str = ""
     """Id of the newest request to let the resource fail that the owner has carried out."""
     embedded_at: float | None = None
@@ -204,7 +206,7 @@ class ResourceRun(MutableState):
         if self.counts.restart_at != self.restart_noted:
             due = self.restart_noted = self.counts.restart_at
             self.restart_at_s = round(wall_s + due - now, 1) if due is not None and due > now else 0.0
-        return ResourceFact(
+        fact = ResourceFact(
             state=self.state,
             detail=self.detail,
             restarts=len(self.counts.restarts),
@@ -224,6 +226,20 @@ class ResourceRun(MutableState):
             start_ms=self.start_ms,
             stop_ms=self.stop_ms,
         )
+        return _as_spare(fact) if self.is_spare else fact
+
+
+def _as_spare(fact: ResourceFact) -> ResourceFact:
+    """Return the report about a resource that the group does not need on this node. It names no failure."""
+    why = f" ({fact.last_failure})" if fact.last_failure else ""
+    quiet = ResourceFact(state="offline", detail=f"an alternative is used on this node{why}", is_spare=True)
+    return replace(
+        quiet,
+        fail_request=fact.fail_request,
+        proven_digests=fact.proven_digests,
+        start_ms=fact.start_ms,
+        stop_ms=fact.stop_ms,
+    )
 
 
 def _elapsed_ms(since: float, now: float) -> int:

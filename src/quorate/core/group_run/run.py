@@ -158,6 +158,8 @@ class GroupRun:
         self._note_first_start(members, wanted)
         due = self._apply_policy(now, members, wanted, paused=paused)
         resource_order = ResourceOrder(members, self.resources, wanted, paused=paused)
+        for resource, run in self.resources.items():
+            run.is_spare = resource_order.is_spare(resource)
         ignored_failures = frozenset(members) if in_maintenance else maintained
         commands = end_failing(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
         due += [run.check_counts_at for run in self.resources.values() if now < run.check_counts_at < math.inf]

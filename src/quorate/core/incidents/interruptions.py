@@ -136,6 +136,8 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
     is_up = view.owner_is_up(now)
     report = view.facts.get((now.owner, group))
     fact = report.record if report is not None and is_up and report.record.incarnation == now.incarnation else None
+    spares = {own for own, one in fact.resources.items() if one.is_spare} if fact is not None else set()
+    wanted = [spec for spec in wanted if spec.id not in spares]
     counting = [spec for spec in wanted if spec.critical] or wanted
     if fact is not None and all(_works(fact, spec) for spec in counting):
         return None

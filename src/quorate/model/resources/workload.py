@@ -317,6 +317,8 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     """The wall time of the planned late retry, never used for authority. 0.0 means that no retry is planned."""
     changed_at_s: float = 0.0
     """The wall time of the last change of state, by the owner's clock. 0.0 means unknown."""
+    is_spare: bool = False
+    """True if the resource cannot run on this node, and the group uses an alternative. The group counts as online."""
     last_failure: str = ""
     failed_at_s: float = 0.0
     fail_request: str = ""
@@ -400,12 +402,13 @@ def wants_online(intent: GroupIntent) -> bool:
 
 
 def is_as_desired(members: Iterable[ResourceSpec], intent: GroupIntent, fact: GroupFact) -> bool:
-    """Return True if every resource is in its desired state, or has finally failed and is not critical."""
+    """Return True if every resource is in its desired state, is a spare, or has failed and is not critical."""
     return all(
         (known := fact.resources.get(spec.id)) is not None
         and (
             known.state == ("online" if should_be_online(spec, intent) else "offline")
             or (known.exhausted and not spec.critical)
+            or known.is_spare
         )
         for spec in members
     )

@@ -291,6 +291,7 @@ class GroupOwner:
         online = bool(members) and all(
             (run.resources[r].state == "online") == should_be_online(spec, intent)
             or (not spec.critical and bool(run.resources[r].counts.no_restart_reason))
+            or run.resources[r].is_spare
             for r, spec in members.items()
         )
         if online == (group in self._online):
