@@ -9,14 +9,16 @@ from __future__ import annotations
 import contextlib
 import shutil
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from real_nodes.cable import hear_announcements
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.lab import backends
 from quorate.lab.plan import LabError
-from quorate.lab.scenario import GROUP, PROGRAM
+from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
 from quorate.wire.lease_page import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -96,6 +98,17 @@ def stop(cluster: Cluster, node: str) -> None:
     cluster.scenario.cli(node, "node", "stop", node, "--wait")
     machine = cluster.lab.machine(node)
     until(f"{node} has ended", lambda: not backends.processes_by_role(cluster.lab.backend.processes(machine)), LIMIT_S)
+
+
+def test_service_address_is_announced_again_after_a_cut_network_has_healed(cluster: Cluster) -> None:
+    """The announcement of each minute is a single one, so it cannot let this test pass."""
+    with under_watch(cluster), ThreadPoolExecutor() as pool:
+        cluster.lab.cut(PREFERRED_NODE, "others", networks=("b",))
+        until("the status shows the cut", lambda: bool(problems(cluster)), LIMIT_S)
+        heard = pool.submit(cluster.execute, "client", *hear_announcements("net-client", ADDRESS, 2, 18))
+        cluster.lab.heal()
+        heard.result()
+        until_healthy(cluster)
 
 
 def test_network_that_loses_large_packets_is_reported_and_not_used(cluster: Cluster) -> None:

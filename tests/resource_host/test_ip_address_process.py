@@ -7,14 +7,14 @@ import time
 from pathlib import Path
 
 import pytest
-from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, run, six, who_has
+from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, hear_announcements, run, six, who_has
 from real_nodes.host_under_test import HostUnderTest, SentinelEnd, ServiceEnd, bring_online
 
 from quorate.adapters.netlink import InterfaceAddress, RouteSocket
 from quorate.adapters.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
 from quorate.wire.holdings import AddressHolding
-from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
+from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, ReportedState, State
 
 __all__ = ["cable"]
 
@@ -167,7 +167,7 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
     faults = {
         f"address delete {ADDRESS}/24 dev link0": (),  # systemd-networkd
         "address flush dev link0": (own,),  # NetworkManager
-        "link set link0 down": ("link set link0 up",),
+        "link set link0 down": (own.replace("add ", "delete "), own, "link set link0 up"),  # networkctl down and up
         "link delete link0": (new_cable, own),  # a bond or VLAN is made again
     }
 
@@ -189,6 +189,9 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
         service.state(ReportedState.ONLINE)
         service.seen.clear()
         for fault, repairs in faults.items():
+            time.sleep(0.3)  # a change of the order of the addresses is followed by a second log line
+            service.send(Control(1, "r", "announce"))
+            service.answer(1)
             ip(fault)
             time.sleep(0.25)  # health checks run in the gap
             ip(*repairs)
@@ -203,3 +206,13 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
         sentinel.grants = False  # as after the sentinel has removed the address itself
         ip(f"address delete {ADDRESS}/24 dev link0")
         assert who_has(client, 500) is None
+
+
+@pytest.mark.root
+@pytest.mark.soak
+def test_address_is_announced_again_after_a_minute(cable: tuple[Namespace, Namespace], tmp_path: Path) -> None:
+    owner, client = cable
+    with HostUnderTest(tmp_path, prefix=("ip", "netns", "exec", owner.name)) as host:
+        bring_online(host.connect(), Open("r", "ip_address", "address", {"address": ADDRESS}))
+        time.sleep(10)  # the announcements of the start are over
+        run("ip", "netns", "exec", client.name, *hear_announcements("link0", ADDRESS, 1, 90))

@@ -84,7 +84,11 @@ async def test_name_gets_the_one_of_its_addresses_that_is_online_on_its_node() -
     properties: dict[str, PropertyValue] = {**PROPERTIES, "key": KEY, "other_addresses": ["198.51.100.7"]}
     context = MemoryContext(complete_properties(MANIFEST, properties), World(), {"key": KEY})
     instance, online = NetworkName(context), context.addresses.present_addresses
-    for addresses, call in ((["198.51.100.7"], instance.online), ([], instance.is_alive), (["192.0.2.7"], instance.is_alive)):
+    for addresses, call in (
+        (["198.51.100.7"], instance.online),
+        ([], instance.is_alive),
+        (["192.0.2.7"], instance.is_alive),
+    ):
         online.clear()
         online.update(dict.fromkeys(addresses, print))
         await call()

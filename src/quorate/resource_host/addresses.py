@@ -110,7 +110,7 @@ class HostedAddresses(Addresses):
         if address not in self._registered:
             raise HoldRefused("the address guard does not protect the address yet")
         self._add(address)
-        has_own_address = self._has_own_address(address, address.interface_index)
+        has_own_address = not all(map(self._address_table.holds, self._in_subnet(address, address.interface_index)))
         self._watches[address] = _Watch(on_loss=on_loss, wait_s=wait_ms / 1000, has_own_address=has_own_address)
 
     @override
@@ -205,9 +205,13 @@ class HostedAddresses(Addresses):
             link = next((link for link in self._address_table.links() if link.name == name), None)
             if link is None or not link.has_link:
                 return f"network interface {name} {'has no link' if link else 'was removed'}"
-            if watch.has_own_address and not self._has_own_address(address, link.index):
+            subnet = self._in_subnet(address, link.index)
+            if watch.has_own_address and all(map(self._address_table.holds, subnet)):
                 return f"network interface {name} has lost its addresses in this subnet"
-            if link.index != self._on_interface(address).interface_index:
+            # The kernel uses the first IPv4 address of a subnet for the node's own connections.
+            earlier = itertools.takewhile(self._address_table.holds, subnet)
+            comes_first = watch.has_own_address and "." in address.address and self._on_interface(address) in earlier
+            if comes_first or link.index != self._on_interface(address).interface_index:
                 await self._release(address)
             # The sentinel removes addresses, too. It is asked again, because it refuses from that moment on.
             await self._protect(address, link.index)
@@ -216,13 +220,10 @@ class HostedAddresses(Addresses):
             return str(problem)
         return ""
 
-    def _has_own_address(self, address: ServiceAddress, interface_index: int) -> bool:
-        return any(
-            one.interface_index == interface_index
-            and not self._address_table.holds(one)
-            and _is_near(address.address, one)
-            for one in self._address_table.addresses()
-        )
+    def _in_subnet(self, address: ServiceAddress, interface_index: int) -> list[InterfaceAddress]:
+        """Return the addresses of an interface whose subnet contains this address, in the order of the kernel."""
+        found = (one for one in self._address_table.addresses() if one.interface_index == interface_index)
+        return [one for one in found if _is_near(address.address, one)]
 
     # ---------------------------------------------------------------- interfaces and neighbours
 

@@ -203,7 +203,9 @@ class NetworkName(ResourceType):
         last = [self._published.address] if self._published is not None and self._published.address in every else []
         here = [address for address in every if len(every) == 1 or self.context.addresses.is_on_node(address)]
         chosen = (here or last or every)[0]
-        return msgspec.structs.replace(settings, address=chosen, other_addresses=[one for one in every if one != chosen])
+        return msgspec.structs.replace(
+            settings, address=chosen, other_addresses=[one for one in every if one != chosen]
+        )
 
     async def _publish(self, settings: Settings) -> None:
         """Start to update the record in the background."""

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import pytest
+from in_memory.small_views import Cluster
 
+from quorate.control.execution.group_state import state_of
 from quorate.core.group_run import BringOnline, Command, End, GroupRun, Respecify, TakeOffline
+from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, ResourceSpec
+from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, ResourceSpec, is_as_desired
 
 ONLINE = GroupIntent(persistent_state=True)
 
@@ -364,3 +368,25 @@ def test_a_deleted_resource_is_ended() -> None:
     assert host.told[-1] == "-b"
     host.step()
     assert "b" not in host.states()
+
+
+@pytest.mark.parametrize("has_worked_here", [False, True])
+def test_group_counts_as_online_without_an_alternative_that_never_ran_on_its_node(has_worked_here: bool) -> None:
+    cluster = Cluster(2)
+    cluster.group("g")
+    members = (spec("north"), spec("south"), spec("web", ("north", "south")))
+    for member in members:
+        cluster.put(keys.SPEC_RESOURCE + member.id, member)
+    cluster.assigned(1, "g")
+    host = Host(*members)
+    host.assignment = cluster.view.assignments["g"].record
+    host.settle()
+    if has_worked_here:
+        host.crash("south")
+    host.run.reported("south", "cannot_here", "no interface")
+    host.step()
+    assert host.fact is not None
+    cluster.put(keys.fact_group(1, "g"), host.fact)
+    assert state_of(cluster.view, "g") == ("partly_online" if has_worked_here else "online")
+    assert is_as_desired(members, ONLINE, host.fact) != has_worked_here
+    assert has_worked_here or not is_out_of_service(cluster.view, "g")

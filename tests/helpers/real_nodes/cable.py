@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import os
 import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -93,3 +94,20 @@ def six(cable: tuple[Namespace, Namespace]) -> tuple[Namespace, Namespace]:
     for end, address in zip(cable, ("fd00:77::1", "fd00:77::2"), strict=True):
         run("ip", "-n", end.name, "addr", "add", f"{address}/64", "dev", "link0", "nodad")
     return cable
+
+
+_LISTENER = """
+import signal, socket, sys
+card, address, count, limit_s = sys.argv[1], socket.inet_aton(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4])
+signal.alarm(limit_s)
+packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
+packets.bind((card, 0x0806))
+while count:
+    frame = packets.recv(100)
+    count -= frame[21] == 1 and frame[28:32] == frame[38:42] == address
+"""
+
+
+def hear_announcements(card: str, address: str, count: int, limit_s: int) -> tuple[str, ...]:
+    """Return a command that succeeds if an IPv4 address is announced so often on this interface within the limit."""
+    return (sys.executable, "-I", "-c", _LISTENER, card, address, str(count), str(limit_s))

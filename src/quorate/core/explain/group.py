@@ -206,6 +206,8 @@ def _obstacles(
             sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
+        if state is not None and state.is_spare:
+            continue
         sentence, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
         sentences.append(sentence)
         remedies += steps

@@ -155,11 +155,11 @@ class GroupRun:
             self.resources[resource].take_spec(spec, proven_anywhere.get(resource, frozenset()))
         stopping = assignment.phase != "run"
         wanted = {r: not stopping and should_be_online(spec, intent) for r, spec in members.items()}
-        self._note_first_start(members, wanted)
         due = self._apply_policy(now, members, wanted, paused=paused)
         resource_order = ResourceOrder(members, self.resources, wanted, paused=paused)
         for resource, run in self.resources.items():
             run.is_spare = resource_order.is_spare(resource)
+        self._note_first_start(members, wanted)
         ignored_failures = frozenset(members) if in_maintenance else maintained
         commands = end_failing(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
         due += [run.check_counts_at for run in self.resources.values() if now < run.check_counts_at < math.inf]
@@ -254,10 +254,10 @@ class GroupRun:
             del self.resources[resource]
 
     def _note_first_start(self, members: Mapping[str, ResourceSpec], wanted: Mapping[str, bool]) -> None:
-        needed = [self.resources[r].state for r, spec in members.items() if wanted[r] and spec.critical]
+        needed = [self.resources[r] for r, spec in members.items() if wanted[r] and spec.critical]
         if not any(wanted.values()):
             self._is_first_start = True
-        elif all(state == "online" for state in needed):
+        elif all(run.state == "online" or run.is_spare for run in needed):
             self._is_first_start = False
 
     def _apply_policy(
