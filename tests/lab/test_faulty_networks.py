@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import shutil
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -16,6 +17,7 @@ import pytest
 from real_nodes.cable import hear_announcements
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
+from quorate.adapters.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
@@ -103,9 +105,11 @@ def stop(cluster: Cluster, node: str) -> None:
 def test_service_address_is_announced_again_after_a_cut_network_has_healed(cluster: Cluster) -> None:
     """The announcement of each minute is a single one, so it cannot let this test pass."""
     with under_watch(cluster), ThreadPoolExecutor() as pool:
+        until_healthy(cluster)
+        time.sleep(ANNOUNCE_AFTER_S[-1])  # the announcements of the start are over
+        heard = pool.submit(cluster.execute, "client", *hear_announcements("net-client", ADDRESS, 2, 18))
         cluster.lab.cut(PREFERRED_NODE, "others", networks=("b",))
         until("the status shows the cut", lambda: bool(problems(cluster)), LIMIT_S)
-        heard = pool.submit(cluster.execute, "client", *hear_announcements("net-client", ADDRESS, 2, 18))
         cluster.lab.heal()
         heard.result()
         until_healthy(cluster)
