@@ -16,8 +16,8 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
 
 from quorate.adapters import file_systems
-from quorate.adapters.unmounting import unmount_all
 from quorate.files.mounts import mount_of, mounts_of_device
+from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.sentinel.holdings import Holdings

@@ -28,7 +28,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.unmounting import unmount_all, with_inner_mounts
 from quorate.files.mounts import (
     Mount,
     all_mounts,
@@ -37,6 +36,7 @@ from quorate.files.mounts import (
     mounts_of_device,
     mounts_of_source,
 )
+from quorate.files.unmounting import unmount_all, with_inner_mounts
 
 CAN_BE_SHUT_DOWN: Final = frozenset({"ext4", "xfs"})
 ENDED: Final = Path("/run/quorate/ended-file-systems")

@@ -22,10 +22,10 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems
-from quorate.adapters.device_names import find_device
-from quorate.adapters.unmounting import unmount_all, with_inner_mounts
 from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
 from quorate.files.paths import locate_file
+from quorate.files.unmounting import unmount_all, with_inner_mounts
+from quorate.resource_host.device_names import find_device
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.mounts import DeviceMissing, MountedElsewhere, MountFailed, Mounts

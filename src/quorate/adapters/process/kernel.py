@@ -29,9 +29,7 @@ MS_SLAVE: Final = 1 << 19
 _CLONE_PARENT: Final = 0x8000
 _CLONE_CALL: Final = {"x86_64": 56, "aarch64": 220}
 """The number of the system call `clone`, by the name of the processor architecture."""
-_MNT_FORCE: Final = 1
 _MNT_DETACH: Final = 2
-_UMOUNT_NOFOLLOW: Final = 8
 _PR_SET_PDEATHSIG: Final = 1
 _PR_GET_PDEATHSIG: Final = 2
 _PR_CAPBSET_DROP: Final = 24
@@ -133,11 +131,6 @@ def mount(source: str, target: str, kind: str, flags: int) -> None:
     """Mount a file system, or change how a mount is propagated."""
     result = _LIBRARY.mount(source.encode(), target.encode(), kind.encode(), ctypes.c_ulong(flags), None)
     _raise_on_error(result, "mount")
-
-
-def unmount(target: bytes, *, force: bool) -> None:
-    """Unmount what is mounted on `target`, but do not follow a link there. `force` ends the waits for a server."""
-    _raise_on_error(_LIBRARY.umount2(target, _UMOUNT_NOFOLLOW | (_MNT_FORCE if force else 0)), "umount2")
 
 
 def change_root(folder: str) -> None:

@@ -9,13 +9,19 @@ The sentinel loads this module, so this module uses only Python's standard libra
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Final
 
-from quorate.adapters.process import kernel
 from quorate.files.mounts import Mount, all_mounts
+
+_LIBRARY: Final = ctypes.CDLL(None, use_errno=True)
+_MNT_FORCE: Final = 1
+_UMOUNT_NOFOLLOW: Final = 8
+_MS_PRIVATE: Final = ctypes.c_ulong(1 << 18)
 
 
 def with_inner_mounts(mounts: Sequence[Mount]) -> list[Mount]:
@@ -43,8 +49,9 @@ def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
     for mount in tree:
         try:
             if mount in all_mounts():  # the unmount of a copy can have removed it
+                flags = _UMOUNT_NOFOLLOW | (_MNT_FORCE if force and mount in mounts else 0)
                 with _place_of(mount) as place:
-                    kernel.unmount(place, force=force and mount in mounts)
+                    _check(_LIBRARY.umount2(place, flags))
         except OSError as problem:
             problems.append(f"{mount.point} cannot be unmounted yet: {os.strerror(problem.errno or errno.EIO)}")
     return problems
@@ -62,9 +69,14 @@ def _separate(tree: Sequence[Mount]) -> None:
             with _place_of(mount) as place:
                 opened = os.open(place, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
             try:
-                kernel.mount("", f"/proc/self/fd/{opened}", "", kernel.MS_PRIVATE)
+                _check(_LIBRARY.mount(None, b"/proc/self/fd/%d" % opened, None, _MS_PRIVATE, None))
             finally:
                 os.close(opened)
+
+
+def _check(result: int) -> None:
+    if result == -1:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 @contextlib.contextmanager
