@@ -25,19 +25,7 @@ ANSWER_LIMIT_S: Final = 30.0
 RETRY_S: Final = 0.05
 
 _STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
-_STATE: Final = (
-    "Id",
-    "LoadState",
-    "ActiveState",
-    "SubState",
-    "Result",
-    "MainPID",
-    "Slice",
-    "StatusText",
-    "Job",
-    "ConditionResult",
-    "ConditionTimestamp",
-)
+_STATE: Final = ("Id", "LoadState", "ActiveState", "SubState", "Result", "MainPID", "Slice", "StatusText", "Job")
 _FAILED_COMMAND: Final = re.compile(r"ignore_errors=no ;.* status=[1-9]")
 _NOT_REACHED: Final = re.compile(
     "Failed to (connect|get D-Bus)|Connection (reset|refused|timed out)|not connected|connection terminated"
@@ -64,8 +52,6 @@ class UnitStatus(LocalValue):
     """The control group in which systemd runs the unit, below the root of all control groups."""
     stop_has_failed: bool
     """True if the unit has failed, and a stop command has failed or has not ended in time."""
-    was_skipped: bool
-    """True if a condition of the unit has prevented its last start."""
     has_job: bool
     """True if systemd is going to start, stop or restart the unit."""
     text: str
@@ -124,7 +110,6 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
         main_pid=int(found["MainPID"] or 0),
         control_group=f"{_slice_group(found['Slice'] or 'system.slice')}/{name}",
         stop_has_failed=found["ActiveState"] == "failed" and (command_failed or found["Result"] == "timeout"),
-        was_skipped=found["ConditionResult"] == "no" and bool(found["ConditionTimestamp"]),
         has_job=found["Job"] not in {"", "0"},
         text=found["StatusText"],
     )

@@ -202,11 +202,10 @@ def _has_left(status: UnitStatus) -> bool:
 def _why_not_active(unit: str, status: UnitStatus) -> str:
     if status.result != "success":
         return f"{unit} has failed at its start: {_ending(status)}; see journalctl -u {unit}"
-    if status.was_skipped:
-        return f"systemd did not start {unit}, because a condition of the unit is not met: see systemctl status {unit}"
+    # systemd forgets an inactive unit at once, and with it the result of its conditions.
     return (
-        f"{unit} has ended at once; see systemctl status {unit}. If its script uses su, the program has left the unit "
-        "and may still run: end it, and set User= in the unit instead"
+        f"{unit} is not active after its start: a condition of the unit is not met, or its program has ended or has "
+        f"left the unit through su; see journalctl -u {unit}"
     )
 
 
