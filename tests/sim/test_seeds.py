@@ -9,6 +9,7 @@ from collections import Counter
 import pytest
 from in_soak import first
 
+from quorate.model.base import replace
 from quorate.sim.random_cluster import draw
 from quorate.sim.run import replay_command, run
 
@@ -57,3 +58,9 @@ def test_same_seed_gives_the_same_run_in_every_process() -> None:
         for seed in ("0", "1")
     }
     assert len(histories) == 1
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("seed", first(2, range(30)))
+def test_every_guarantee_holds_if_the_wall_clocks_of_the_nodes_are_hours_apart(seed: int) -> None:
+    assert not run(replace(draw(seed), wall_step_s=7200.0)).problem

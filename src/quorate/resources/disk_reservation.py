@@ -6,7 +6,7 @@ from typing import Final, Literal
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.sdk.reservations import CannotReserve, ReservedByOthers
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, MissingForNow
 
 Choice = Literal["if_available", "required", "off"]
 
@@ -30,5 +30,5 @@ async def reserve(context: Context, disk: str, choice: Choice) -> None:
         raise CannotComeOnlineAnywhere(str(problem)) from problem
     except CannotReserve as problem:
         if choice == "required":
-            raise CannotComeOnlineHere(str(problem)) from problem
+            raise MissingForNow(str(problem)) from problem  # a disk can refuse commands while its path returns
         context.log(f"the disk is used without a reservation: {problem}")

@@ -108,6 +108,8 @@ class Options(LocalValue):
     """From this time on, the run ends as soon as the cluster has recovered, because nothing more happens to it."""
     drift: float = 0.0
     """The largest error of a clock's rate, which is at most the limit that the proofs assume."""
+    wall_step_s: float = 0.0
+    """By how many seconds the wall clock of each node is ahead of that of the node before it."""
     delay_s: float = 0.002
     store_delay_s: float = 0.002
     channel_delay_s: float = 0.001

@@ -80,7 +80,8 @@ class SimService:
             handover=parts.handover,
         )
         membership.paces = world.options.paces(node.number)
-        self.loop = parts.service(membership, wall_s=lambda: world.now, now=node.clock())
+        ahead_s = (node.number - 1) * world.options.wall_step_s
+        self.loop = parts.service(membership, wall_s=lambda: world.now + ahead_s, now=node.clock())
         self.loop.update_shared_host(ready=False)
         self.watched_revision = 0
         self._watch_pending = False
