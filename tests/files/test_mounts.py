@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.files.mounts import Mount, is_mounted_anywhere, mount_of, mounts_are_shared, mounts_of_device
+from quorate.files.mounts import Mount, is_in_fstab, is_mounted_anywhere, mount_of, mounts_are_shared, mounts_of_device
 
 
 def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Path) -> None:
@@ -72,3 +72,9 @@ def test_thread_of_the_kernel_does_not_hide_the_mounts_of_other_processes(tmp_pa
 def test_mounts_of_a_process_count_although_its_root_cannot_be_read(tmp_path: Path) -> None:
     process_with(tmp_path / "1", SHARE, "/nowhere")
     assert is_mounted_anywhere("server:/data", tmp_path)
+
+
+def test_mount_point_is_found_in_fstab_also_with_noauto_but_not_in_a_comment(tmp_path: Path) -> None:
+    fstab = tmp_path / "fstab"
+    fstab.write_text("\n/dev/a /srv/my\\040data/ xfs noauto 0 0\n#/dev/b /srv/old xfs defaults\n# /srv/old\n")
+    assert [is_in_fstab(point, fstab) for point in ("/srv/my data", "/srv/old", "/srv")] == [True, False, False]

@@ -77,6 +77,18 @@ def mounts_of_source(source: str, mountinfo: Path = MOUNTS) -> list[Mount]:
     return [mount for mount in all_mounts(mountinfo) if mount.source.rstrip("/") == source.rstrip("/")]
 
 
+def is_in_fstab(point: str, fstab: Path = Path("/etc/fstab")) -> bool:
+    """Return True if fstab(5) has a line for this mount point.
+
+    Even with `noauto`, systemd mounts such a file system as soon as a unit needs the folder.
+    """
+    try:
+        lines = [line.split() for line in fstab.read_text(errors="replace").splitlines()]
+    except OSError:
+        return False
+    return any(Path(_unescaped(words[1])) == Path(point) for words in lines if words[1:] and words[0][0] != "#")
+
+
 def is_mounted_anywhere(source: str, processes: Path = Path("/proc")) -> bool:
     """Return True if any process on this machine sees a mount of this network file system. Raises OSError.
 

@@ -17,7 +17,7 @@ from typing import ClassVar, Final
 
 import msgspec
 
-from quorate.files.mounts import is_network_source
+from quorate.files.mounts import is_in_fstab, is_network_source
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
@@ -191,6 +191,8 @@ class FileSystem(ResourceType):
 
 def _mount_point_fault(folder: Path) -> str:
     """Return why a file system should not be mounted on a folder. A missing folder is created before the mount."""
+    if is_in_fstab(str(folder)):
+        return "it is in /etc/fstab, so two nodes could mount it at once and destroy the data; remove that line"
     try:
         with locate_file(str(folder)) as location:
             folder = Path(location.path)
