@@ -120,6 +120,21 @@ def test_disk_is_released_with_all_data_although_a_foreign_program_writes_to_it(
     service.state(ReportedState.OFFLINE)
 
 
+@pytest.mark.parametrize("disk", ["xfs"], indirect=True)
+def test_file_system_that_the_kernel_has_shut_down_fails_and_is_mounted_anew(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    """XFS does this after an error of its disk. The list of mounts does not show it."""
+    point = tmp_path / "data"
+    service.send(replace(opened(disk, point), looks_alive_poll_interval_ms=20), Online("r", 1))
+    service.state(ReportedState.ONLINE)
+    subprocess.run(("xfs_io", "-x", "-c", "shutdown", point), check=True)
+    assert service.state(ReportedState.FAILED).detail.startswith(f"the kernel has shut down {point}")
+    service.send(Online("r", 1))
+    service.state(ReportedState.ONLINE)
+    (point / "file").write_text("works again")
+
+
 def test_disk_that_is_mounted_elsewhere_is_refused_and_stays_there(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
 ) -> None:

@@ -100,6 +100,20 @@ def is_released(device: str) -> bool:
     return True
 
 
+def has_failed(mount: Mount) -> bool:
+    """Return True if the kernel refuses to write a file system after an error, although its mount is not read-only.
+
+    Since Linux 6.15, ext4 says so in its options. XFS only refuses each access. Neither question waits for the disk.
+    """
+    if mount.type != "xfs":
+        return not mount.options.isdisjoint({"emergency_ro", "shutdown"})
+    try:
+        mount.point.lstat()
+    except OSError as problem:
+        return problem.errno == errno.EIO
+    return False
+
+
 def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
     """Let every later access to a file system fail, and write nothing to its device any more. Raises OSError.
 

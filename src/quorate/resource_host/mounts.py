@@ -74,6 +74,8 @@ class HostedMounts(Mounts):
             return f"{device} is not mounted on {point}"
         if here.options >= {"rw", "ro"}:  # the mount should be written, but the file system cannot be written any more
             return f"the kernel has made {point} read-only, because {device} has reported errors"
+        if file_systems.has_failed(here):
+            return f"the kernel has shut down {point}, probably because {device} has reported errors; see dmesg"
         return ""
 
     @override
