@@ -107,10 +107,15 @@ def has_failed(mount: Mount) -> bool:
     """
     if mount.type != "xfs":
         return not mount.options.isdisjoint({"emergency_ro", "shutdown"})
-    try:
-        mount.point.lstat()
-    except OSError as problem:
-        return problem.errno == errno.EIO
+    with contextlib.suppress(OSError):  # an error on the way to the mount says nothing about the mount
+        folder = os.open(mount.point, os.O_PATH | os.O_CLOEXEC)
+        try:
+            os.fstat(folder)
+        except OSError as problem:
+            is_this_mount = f"mnt_id:\t{mount.number}\n" in Path(f"/proc/self/fdinfo/{folder}").read_text()
+            return problem.errno == errno.EIO and is_this_mount
+        finally:
+            os.close(folder)
     return False
 
 
@@ -127,7 +132,7 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
         # After a shutdown, XFS opens no folder any more, also at the other mounts of the same file system. The mount of
         # a single file, as containers have them, is no folder.
         others = mounts_of_device(mount.source, mount.device) if problem.errno in {errno.EIO, errno.ENOTDIR} else []
-        if not any(was_shut_down(other) for other in others):
+        if not any(was_shut_down(other) or (other.type == "xfs" and has_failed(other)) for other in others):
             raise
         _record(mount)
         return
