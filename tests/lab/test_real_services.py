@@ -136,6 +136,14 @@ def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: 
         lab.heal()
         until("the group runs again, without a reboot", lambda: len(where(lab, "test -e /run/tunnel")) == 1, LIMIT_S)
 
+        (owner,) = where(lab, "test -e /run/tunnel")
+        no_restart = "mkdir -p /run/systemd/system/quorate.service.d; printf '[Service]\\nRestart=no\\n'"
+        settings = "/run/systemd/system/quorate.service.d/once.conf"
+        shell(lab, owner, f"{no_restart} >{settings}; systemctl daemon-reload; systemctl kill -s KILL quorate")
+        until("systemd alone has stopped the unit", lambda: where(lab, "test -e /run/tunnel") == [], LIMIT_S)
+        shell(lab, owner, f"rm {settings}; systemctl daemon-reload; systemctl start quorate")
+        until_whole(lab)
+
 
 def test_group_stays_if_the_stop_command_of_its_one_time_unit_fails(lab: Lab) -> None:
     install(
