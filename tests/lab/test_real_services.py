@@ -207,6 +207,18 @@ def test_agent_writes_a_true_pid_file_and_a_check_sees_the_machine(lab: Lab) -> 
         assert not [code for code in problems(lab) if "health" in code]
 
 
+def test_pg_ctl_finds_the_server_of_the_type_postgresql(lab: Lab) -> None:
+    shell(lab, 1, "echo secret >/root/password")
+    values = (
+        "--secret-file replication_password=/root/password --set data_folder=/var/lib/postgresql/own --set port=5440"
+    )
+    with group(lab, f"db --type postgresql {values} --possible-owner node3"):
+        status = shell(
+            lab, 3, "runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl status -D /var/lib/postgresql/own"
+        )
+        assert f"server is running (PID: {shell(lab, 3, 'pgrep -o -x postgres')})" in status
+
+
 def processes(lab: Lab, *words: bytes) -> list[int]:
     """Return the processes of node3 whose command line begins with one of these words, as this computer sees them."""
     found = []

@@ -9,7 +9,7 @@ resource type. When that function returns, its return is the next event.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
 from typing import Any, Final, assert_never
 
@@ -27,6 +27,7 @@ from quorate.resource_host.short_faults import start_patiently
 from quorate.resource_host.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.type_code import Allowance, call_type, readable
 from quorate.resource_host.type_end import TypeEnd
+from quorate.resource_host.type_notices import Notice, notices
 from quorate.sdk.facilities import FacilityError, HoldRefused
 from quorate.sdk.replicated_type import Promotion, ReplicatedType
 from quorate.sdk.resource_type import (
@@ -461,25 +462,3 @@ def _intervals(spec: Open, kind: type[ResourceType]) -> phases.Intervals:
     pending_s = NEVER_S if spec.pending_timeout_ms == NEVER_MS else spec.pending_timeout_ms / 1000
     looks_alive_s = NEVER_S if kind.manifest.watches_itself else spec.looks_alive_poll_interval_ms / 1000
     return phases.Intervals(looks_alive_s, spec.is_alive_poll_interval_ms / 1000, pending_s)
-
-
-Notice = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
-"""The name of a notice, for logs and time limits, and the function that gives the notice to the resource type."""
-
-
-def notices(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notice]:
-    """Return the notices that a resource type must get after a change of the specification, in the right order.
-
-    In the notices, other resources have their present names, or their last names if they no longer exist.
-    """
-    if before.name != now.name:
-        yield "renamed", partial(type_object.renamed, before.name)
-    if not before.group_id or not now.group_id:
-        return  # a service of an older release does not send the ids of groups
-    if before.group_id != now.group_id:
-        yield "leaving group", partial(type_object.leaving_group, before.group)
-        yield "joining group", partial(type_object.joining_group, now.group)
-    for other in sorted(before.depends_on.keys() - now.depends_on.keys()):
-        yield "dependency removed", partial(type_object.dependency_removed, other, before.depends_on[other])
-    for other in sorted(now.depends_on.keys() - before.depends_on.keys()):
-        yield "dependency added", partial(type_object.dependency_added, other, now.depends_on[other])

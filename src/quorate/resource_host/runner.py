@@ -25,7 +25,6 @@ from typing import Any, Final, assert_never
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.adapters.sealing import read_keyring_file
-from quorate.model.base import LocalValue
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
 from quorate.ports.secret_keys import SecretKeys
@@ -45,6 +44,7 @@ from quorate.resource_host.program_socket import ProgramSocket
 from quorate.resource_host.reservations import HostedReservations
 from quorate.resource_host.server import Connection, Server
 from quorate.resource_host.service_requests import ServiceRequests
+from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.start_notes import StartNotes
 from quorate.resource_host.stored_values import HostedValues
 from quorate.resource_host.type_code import readable
@@ -63,21 +63,6 @@ HELPER_SLACK_S: Final = 0.01
 
 IMPORT_LIMIT_S: Final = 30.0
 """The shortest time limit for the import of a resource type, which takes long on a busy machine."""
-
-
-class HostSettings(LocalValue, kw_only=True):
-    """The options of a resource host from its command line. None stands for `-`: the host runs without this part."""
-
-    name: str
-    socket: Path
-    lease: Path | None
-    holdings: Path | None
-    guard: str | None
-    end_limit_s: float
-    secret_keys: Path
-    replicas: Path
-    """The folder with what the node must know about its replicas after a restart."""
-    start_notes: Path
 
 
 class Runner:

@@ -1,0 +1,22 @@
+"""Defines the options of a resource host."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from quorate.model.base import LocalValue
+
+
+class HostSettings(LocalValue, kw_only=True):
+    """The options of a resource host from its command line. None stands for `-`: the host runs without this part."""
+
+    name: str
+    socket: Path
+    lease: Path | None
+    holdings: Path | None
+    guard: str | None
+    end_limit_s: float
+    secret_keys: Path
+    replicas: Path
+    """The folder with what the node must know about its replicas after a restart."""
+    start_notes: Path

@@ -1,0 +1,31 @@
+"""Tell a resource type that the name, the group or the dependencies of its resource have changed (decision 0112)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine, Iterator
+from functools import partial
+from typing import Any
+
+from quorate.sdk.resource_type import ResourceType
+from quorate.wire.host_channel import Open
+
+Notice = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
+"""The name of a notice, for logs and time limits, and the function that gives the notice to the resource type."""
+
+
+def notices(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notice]:
+    """Return the notices that a resource type must get after a change of the specification, in the right order.
+
+    In the notices, other resources have their present names, or their last names if they no longer exist.
+    """
+    if before.name != now.name:
+        yield "renamed", partial(type_object.renamed, before.name)
+    if not before.group_id or not now.group_id:
+        return  # a service of an older release does not send the ids of groups
+    if before.group_id != now.group_id:
+        yield "leaving group", partial(type_object.leaving_group, before.group)
+        yield "joining group", partial(type_object.joining_group, now.group)
+    for other in sorted(before.depends_on.keys() - now.depends_on.keys()):
+        yield "dependency removed", partial(type_object.dependency_removed, other, before.depends_on[other])
+    for other in sorted(now.depends_on.keys() - before.depends_on.keys()):
+        yield "dependency added", partial(type_object.dependency_added, other, now.depends_on[other])
