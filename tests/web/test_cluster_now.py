@@ -16,6 +16,7 @@ from quorate.control.groups.group import delete_group, group_offline, group_onli
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.budgets import Budgets
 from quorate.web.cluster_now import ClusterNow
+from quorate.web.live import Live
 from quorate.web.service import Service
 from quorate.web.views import Views
 
@@ -36,6 +37,15 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         assert not await server.start(made, None, (), None, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
         yield made
         await server.stop()
+
+
+@pytest.mark.usefixtures("world")
+async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_changes(tmp_path: Path) -> None:
+    async with Service(tmp_path / "console.sock") as service:
+        live = Live(service)
+        events = live.follow(SESSION, lambda _: float("no number"))
+        assert [await anext(events) for _ in range(3)][-1].startswith(b"event: silent")
+        await live.stop()
 
 
 async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one_disappears(

@@ -59,7 +59,8 @@ class Live:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(ALIVE_S):
                         await change.wait()
-                word = b"silent" if not self._is_connected else b"changed" if change.is_set() else b"alive"
+                is_silent = not self._is_connected or self._reader.done()  # an unexpected error has ended the reader
+                word = b"silent" if is_silent else b"changed" if change.is_set() else b"alive"
                 yield b"event: %s\ndata: \n\n" % word
         finally:
             self._sessions.subtract([session])

@@ -99,7 +99,7 @@ def failure_problems(view: ClusterView, wall_s: float) -> list[Problem]:
         where = f"resource.{name}"
         if "failed_not_critical" in flags:
             found.append(warning("resource_failed_not_critical", where=where, resource=name, detail=detail))
-        elif "failed_for_good" in flags and "on_probation" in flags:
+        elif "failed_for_good" in flags and "on_probation" in flags and fact.state != "cannot_here":
             found.append(warning("resource_on_probation", where=where, resource=name, detail=detail))
         if "embedded_failure" in flags:
             detail = flags["embedded_failure"]

@@ -225,7 +225,8 @@ def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, ow
     why = objection(placement_state, group, owner)
     if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner"}:
         return []
-    return list(steps_to_accept_group(placement_state, group, [why]))
+    placement = place(placement_state, group, "place")
+    return steps_to_accept_group(placement_state, group, placement.against if placement.best is None else [why])
 
 
 def _explain_hold(
@@ -294,6 +295,9 @@ def _explain_resource(
             f"stop the program that already runs there, then start the group: {start}",
             f"or let Quorate end it: quorate resource set {resource.name!r} --already-running-action restart",
         )
+    elif state.state == "cannot_here":
+        elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""
+        steps = (f"correct the node or the configuration of resource {resource.name}, then: {start}{elsewhere}",)
     elif state.exhausted and on_probation(view, resource):
         sentence += "; it is on probation (never online with its present configuration), so it causes no failover"
         elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""
