@@ -69,7 +69,7 @@ def from_pacemaker(text: str) -> Result:
 def _usual_cib() -> str:
     start, stop = '<op name="start" interval="0s" timeout="{}"/>', '<op name="stop" timeout="{}" on-fail="fence"/>'
     monitor = '<op name="monitor" interval="10s" role="Started" enabled="true"/>'
-    deep = f'<op name="monitor" interval="1min">{values("instance_attributes", "OCF_CHECK_LEVEL=10")}</op>'
+    deep = f'<op name="monitor" interval="1min" timeout="70">{values("instance_attributes", "OCF_CHECK_LEVEL=10")}</op>'
     amounts = values("utilization", "ram=8")
     machine = "config=/etc/libvirt/qemu/mail.xml hypervisor=qemu:///system migration_transport=ssh"
     resources = (
@@ -101,6 +101,7 @@ def _usual_cib() -> str:
     )
     more = (
         f"<rsc_defaults>{values('meta_attributes', 'resource-stickiness=50')}</rsc_defaults>",
+        f"<op_defaults>{values('meta_attributes', 'timeout=60s')}</op_defaults>",
         '<fencing-topology><fencing-level target="n1" index="2" devices="pdu"/></fencing-topology>',
         '<alerts><alert id="tell" path="/usr/bin/tell"/></alerts>',
     )

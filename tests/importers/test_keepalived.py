@@ -67,6 +67,8 @@ groups:
   router:
     auto_failback_type: 1
     failback_stable_s: 60
+    failover_threshold: 360
+    failover_period_h: 1
     resources:
       inside-address:
         type: ip_address
@@ -75,7 +77,7 @@ groups:
         health_check_interval_ms: 1000
         health_check_timeout_ms: 3000
         health_check_failures: 3
-        health_check_start_ms: 0
+        health_check_start_ms: 10000
         restart_threshold: 0
         retry_period_on_failure_ms: 5000
         properties: {address: 192.0.2.10, prefix_length: 24, network: eth1}

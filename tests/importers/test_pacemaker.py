@@ -17,7 +17,7 @@ groups:
     resources:
       slow:
         type: ocf:heartbeat:Delay
-        properties: {startdelay: "40"}
+        properties: {startdelay: "40", start_timeout_ms: 60000, stop_timeout_ms: 60000, monitor_timeout_ms: 60000}
   shop:
     required_proof: fenced
     preferred_owners: [n2]
@@ -26,15 +26,17 @@ groups:
     anti_affinity_class_names: [c2]
     depends_on: "[slow]"
     resources:
-      lv: {type: lvm_volume_group, properties: {volume_group: shop}}
+      lv: {type: lvm_volume_group, pending_timeout_ms: 60000, properties: {volume_group: shop}}
       data:
         type: file_system
+        pending_timeout_ms: 60000
         properties: {device: LABEL=shop, mount_point: /srv, file_system: xfs, options: noatime}
         depends_on: "[lv]"
       old:
         type: ocf:heartbeat:nginx
         is_alive_poll_interval_ms: 60000
-        properties: {port: "8080", monitor_depth: 10}
+        properties: {port: "8080", monitor_depth: 10,
+          start_timeout_ms: 60000, stop_timeout_ms: 60000, monitor_timeout_ms: 70000}
         depends_on: "[data]"
       web:
         type: systemd:nginx
@@ -50,7 +52,9 @@ groups:
     resources:
       vm:
         type: virtual_machine
-        properties: {domain: mail, definition: /etc/libvirt/qemu/mail.xml, migrate_to: "qemu+ssh://{node}/system"}
+        pending_timeout_ms: 60000
+        properties: {domain: mail, definition: /etc/libvirt/qemu/mail.xml, migrate_to: "qemu+ssh://{node}/system",
+          stop_grace_s: 60}
         possible_owners: [n1, n2]
   db-clone:
     required_proof: fenced
@@ -59,17 +63,18 @@ groups:
         type: postgresql
         standbys: 1
         properties: {data_folder: /srv/db, take_over: true}
+        pending_timeout_ms: 60000
         secrets: [replication_password]
       ip:
         type: ip_address
         looks_alive_poll_interval_ms: 10000
-        pending_timeout_ms: 40000
+        pending_timeout_ms: 60000
         properties: {address: 192.0.2.9, network: eth0}
         depends_on: "[db]"
   cache-clone:
     required_proof: fenced
     resources:
-      cache: {type: redis, acceptable_loss: any, properties: {port: 6380},
+      cache: {type: redis, acceptable_loss: any, pending_timeout_ms: 60000, properties: {port: 6380},
         secrets: [password]}
   state-clone:
     required_proof: fenced
@@ -77,6 +82,7 @@ groups:
       state:
         type: ocf-replicated:heartbeat:Stateful
         acceptable_loss: any
+        properties: {start_timeout_ms: 60000, stop_timeout_ms: 60000, monitor_timeout_ms: 60000}
 fence_devices:
   pdu-level-2: {agent: fence_apc, plugs: {n1: 1}, parameters: {ip: 192.0.2.200}, secrets: [password], level: 2,
     delay_ms: 5000}
@@ -98,6 +104,12 @@ def test_groups_resources_constraints_fence_devices_and_alerts_are_carried_over(
     assert ('id="c2"' in where["import_apart"], "mail.xml" in where["import_domain"]) == (True, True)
 
 
+def test_the_time_limits_of_an_agent_are_those_of_its_operations() -> None:
+    ops = '<op name="start" timeout="300s"/><op name="stop" timeout="2min"/><op name="monitor" timeout="1.5"/>'
+    wanted = {"start_timeout_ms": 300_000, "stop_timeout_ms": 120_000, "monitor_timeout_ms": 1500}
+    assert from_pacemaker(cib(primitive("a", ops=ops))).resources["a"].properties == wanted
+
+
 @pytest.mark.parametrize(
     ("resource", "code", "types"),
     [
@@ -112,7 +124,9 @@ def test_groups_resources_constraints_fence_devices_and_alerts_are_carried_over(
         (primitive("a", "systemd:postgresql"), "collective_unit", ["systemd:postgresql"]),
         (primitive("a", "lsb:exim4"), "init_script", ["systemd:exim4"]),
         (primitive("a", "systemd:cron") + primitive("b", "systemd:cron.service"), "twice", ["systemd:cron"]),
-        (primitive("a", "systemd:logrotate.timer"), "no_type", []),
+        (primitive("a", "systemd:logrotate.timer"), "refused", []),
+        (primitive("a", "lsb:/opt/init"), "refused", []),
+        (primitive("a", "ocf:linbit:drbd"), "refused", []),
         (primitive("a", "ocf:pacemaker:remote"), "no_type", []),
         (primitive("a", "os:system"), "no_type", []),
         (clone("c", primitive("a", "ocf:linbit:drbd")), "copies", []),

@@ -10,7 +10,7 @@ import ipaddress
 from typing import Final
 
 from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, milliseconds
-from quorate.importers.keepalived_checks import health_check
+from quorate.importers.keepalived_checks import FAILOVERS, health_check
 from quorate.importers.keepalived_tree import Statement, read_statements
 from quorate.importers.report import Imported, ImportReport
 from quorate.model.problems import Refused, error, warning
@@ -29,6 +29,7 @@ PROTOCOL_FLAGS: Final = {
     *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security"),
 }
 """Such statements without a value."""
+FAILBACK: Final = ("auto_failback_type", "failback_stable_s")
 MOST_DELAY_S: Final = 1000
 """The largest preempt_delay that keepalived allows."""
 
@@ -81,6 +82,7 @@ def _add_instance(drafts: Drafts, instance: Statement, scripts: dict[str, Statem
         report.carried(address, f"resource {resource} in group {name}")
     first = group.members[0]
     drafts.resources[first].settings = health_check(report, instance.entries("track_script"), scripts, user, first)
+    group.settings |= FAILOVERS if drafts.resources[first].settings else {}
     # An address fails if its interface loses its link. Nothing watches other interfaces.
     watched = [properties.get("network") for _, properties in addresses]
     tracked = [(one, one.name) for one in instance.entries("track_interface")]
@@ -149,7 +151,7 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str]) -> 
         report.left_out(sync, warning("import_constraint_unclear", name=sync.title, missing="its instances"))
         return
     name = drafts.group_names.new(sync.take())
-    if any(drafts.groups[member].settings != drafts.groups[members[0]].settings for member in members):
+    if len({tuple(map(drafts.groups[member].settings.get, FAILBACK)) for member in members}) > 1:
         report.differs(sync, warning("import_sync_failback", name=name))
     drafts.groups[name] = DraftGroup(sync)
     for member in members:

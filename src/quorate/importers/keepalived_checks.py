@@ -15,7 +15,14 @@ from quorate.model.problems import warning
 from quorate.schema.configuration import Settings
 
 RETRY_MS: Final = 5000
-"""The time after which a check that has failed on all nodes is tried again. keepalived never stops checking."""
+"""The time after which a check is tried again if the group cannot move. keepalived never stops checking."""
+START_MS: Final = 10_000
+"""How long the check may fail on a new owner. If it fails everywhere, the address moves on at this pace."""
+FAILOVERS: Final[Settings] = {"failover_threshold": 3_600_000 // START_MS, "failover_period_h": 1}
+"""The settings of a group with a check: a limit that is not reached at this pace, because keepalived has none.
+
+At its limit, the group would stay on a node whose check fails, although the check passes on another one.
+"""
 MOST_MS: Final = 3_600_000
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
 _FOR_A_SHELL: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
@@ -67,7 +74,7 @@ def health_check(
         "health_check_interval_ms": min(one.interval_ms for one in used),
         "health_check_timeout_ms": sum(one.limit_ms for one in used),
         "health_check_failures": max(one.failures for one in used),
-        "health_check_start_ms": 0,
+        "health_check_start_ms": START_MS,
         "restart_threshold": 0,
         "retry_period_on_failure_ms": RETRY_MS,
     }

@@ -16,6 +16,7 @@ from quorate.importers.report import ImportReport, Part
 from quorate.model.base import LocalValue
 from quorate.model.common_properties.resources import RESOURCE_PROPERTIES
 from quorate.model.problems import warning
+from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, check_value
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
@@ -34,7 +35,6 @@ COLLECTIVE_UNITS: Final = {
     "tor": "tor@default",
 }
 """The units of Debian that only start other units, each with the unit that runs the service."""
-OTHER_UNITS: Final = (".socket", ".timer", ".mount", ".automount", ".path", ".target", ".swap", ".slice", ".scope")
 INDEPENDENT_AGENTS: Final = {"Dummy", "Stateful"}
 """The agents of the provider `pacemaker` that do not serve Pacemaker itself."""
 COMMON: Final = {one.name: one for one in RESOURCE_PROPERTIES}
@@ -156,13 +156,19 @@ def new_resource(report: ImportReport, find: FindType, primitive: Primitive, nam
             made = _converted(report, find, name, conversion, given)
             if conversion is MACHINE:
                 _complete_machine(made, primitive, given)
+        case "ocf", _ if refusal := agent_refusal(agent):
+            report.left_out(element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}"))
+            return None
         case "ocf", provider if provider != "pacemaker" or agent in INDEPENDENT_AGENTS:
             made = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
             if made.manifest is not None and (promote := made.manifest.find("promote")) and promote.default:
                 made.draft.properties["promote"] = False  # Pacemaker promotes only copies of a promotable clone
-        case "systemd" | "service" | "lsb" | "upstart", _ if "/" not in agent and not agent.endswith(OTHER_UNITS):
+        case "systemd" | "service" | "lsb" | "upstart", _:
             unit = agent.removesuffix(".service")
-            made = _empty(report, find, name, f"systemd:{unit}", element)
+            if isinstance(found := find(f"systemd:{unit}"), str):
+                report.left_out(element, warning("import_refused", name=element.title, why=found))
+                return None
+            made = NewResource(report, name, f"systemd:{unit}", found)
             if unit in COLLECTIVE_UNITS:
                 real = COLLECTIVE_UNITS[unit]
                 report.differs(element, warning("import_collective_unit", name=name, unit=unit, real=real))

@@ -25,12 +25,13 @@ PROBLEMS: Final[Messages] = {
         remedy="use preferred_owners, possible_owners, sites or failback windows",
     ),
     "import_check": Message(
-        "the health check of {resource} runs only on the node that has the address, as user {user}",
+        "the health check of {resource} runs as user {user}, only on the node that has the address, and only warns "
+        "until it has passed once",
         cause="keepalived runs its scripts on all machines, and skips a machine on which they fail. Quorate moves the "
-        "address first, and checks then. A group returns by itself to a node on which it has failed only after "
-        "a restart of that node.",
-        remedy="check the user and the script. If the script checks a service, consider making this service a resource "
-        "of the group",
+        "address first, and checks then. If the check fails there for 10 s, too, the address moves on. A group "
+        "returns by itself to a node on which it has failed only after a restart of that node.",
+        remedy="check the user and the script. If the script checks a service, consider making this service a "
+        "resource of the group",
     ),
     "import_circle": Message(
         "{name} was not carried over for {first} and {then}, because they would wait for each other",
@@ -247,6 +248,11 @@ PROBLEMS: Final[Messages] = {
         "newest changes.",
         remedy="set settings, and copy the data. To keep the agent and its files instead, write the type "
         "ocf-replicated:heartbeat:redis, and delete the secret",
+    ),
+    "import_refused": Message(
+        "{name} was not carried over: {why}",
+        cause="The cluster would refuse this agent or unit.",
+        remedy="add a resource of another type to the file, and let the others depend on it: quorate type list",
     ),
     "import_replicated_agent": Message(
         "the agent of resource {name} gets fewer notices than from Pacemaker, and a failover can lose changes",
