@@ -232,13 +232,18 @@ def _fail_over(
         period_s = group.failover_period_h * 3600
         ends_s = decision_time.as_past(recent[-limit]) + period_s if limit and period_s else None
         return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),), next_check_s=ends_s)
-    # Nodes on which the group has already failed within the failover period are tried last.
-    tried = frozenset(r.node for r in now.no_failback_to if r.code == "failed_there") if recent else frozenset()
-    best, against = choose(placement_state, group, "failover", owner=now.owner, without=tried | {now.owner})
+    # Nodes on which the group has already failed within the failover period are tried last, in the order of these
+    # failures. Otherwise the group would go back and forth between the two best nodes.
+    tried = [r.node for r in now.no_failback_to if r.code == "failed_there"] if recent else []
+    best, against = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({*tried, now.owner}))
     if best is not None and tried and best.reason.code == "only_one":
         best = replace(best, reason=Reason(code="not_failed_there", node=best.node))
-    elif best is None and tried:
-        best, against = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
+    while best is None and tried:
+        tried.pop(0)
+        without = frozenset({*tried, now.owner})
+        best, against = choose(placement_state, group, "failover", owner=now.owner, without=without)
+        if best is not None and {*tried} - {now.owner}:
+            best = replace(best, reason=Reason(code="failed_longest_ago", node=best.node))
     if best is None:
         return DecisionResult(waits=(Reason(code="nowhere_to_go"), *against))
     stay = Reason(code="failed_there", node=now.owner, detail=now.incarnation)
@@ -246,6 +251,6 @@ def _fail_over(
         stop_assignment(now, best.node, "resource_failed", (why, best.reason), decision_time),
         failovers=(*recent, decision_time.wall_s),
         clear_failures=intent.clear_failures,
-        no_failback_to=(*now.no_failback_to, stay),
+        no_failback_to=(*(r for r in now.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),
     )
     return assignment_result(made, now.owner, best.node)

@@ -204,6 +204,10 @@ REASONS: Final[Messages] = {
         "{node!n} is stopping",
         cause="All groups leave the node before its service ends.",
     ),
+    "failed_longest_ago": Message(
+        "the group has failed on every possible node, and on {node!n} the longest time ago",
+        cause="A group that fails everywhere tries the nodes in turn, so that it finds one that was repaired.",
+    ),
     "not_failed_there": Message(
         "{node!n} is the only possible node on which the group has not failed yet",
         cause="Nodes on which the group has failed within the failover period are tried last.",
