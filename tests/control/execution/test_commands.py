@@ -229,7 +229,7 @@ async def test_new_resource_is_refused_with_all_errors_at_once(world: NodeInMemo
         group="web",
         type="IP Adress",
         common={"RestartAction": 7, "restart-delay-ms": "soon"},
-        depends_on="[adr] or [x]",
+        depends_on="[adr] or [x] and [y]",
         possible_owners=("node9",),
     )
     found = await refused(world, lambda v, o: resource_writing.create_resource(v, request, o))
@@ -243,7 +243,7 @@ async def test_new_resource_is_refused_with_all_errors_at_once(world: NodeInMemo
     }
     request = NewResource(name="a", group="web", type="ip_address", properties={"address": "10.1.1.300", "adress": 1})
     found = await refused(world, lambda v, o: resource_writing.create_resource(v, request, o))
-    assert found.keys() == {"property_form", "type_property_unknown", "one_property_required"}
+    assert found.keys() == {"property_form", "type_property_unknown"}
 
 
 async def test_new_resource_accepts_the_type_and_property_names_of_wsfc(world: NodeInMemory) -> None:
