@@ -51,7 +51,9 @@ def _settings(arguments: list[str]) -> HostSettings:
     parser.add_argument(
         "--replicas", default="/nowhere", type=Path, help="folder with what the node must know about its replicas"
     )
-    parser.add_argument("--start-notes", default="/nowhere", type=Path, help="folder with the notes of started agents")
+    parser.add_argument(
+        "--start-notes", type=Path, help="folder for the notes of started agents; default: beside the socket"
+    )
     given = parser.parse_args(arguments)
     return HostSettings(
         name=given.name,
@@ -62,7 +64,7 @@ def _settings(arguments: list[str]) -> HostSettings:
         end_limit_s=given.end_limit_ms / 1000,
         secret_keys=given.secret_keys,
         replicas=given.replicas,
-        start_notes=given.start_notes,
+        start_notes=given.start_notes or given.socket.with_name("started"),
     )
 
 

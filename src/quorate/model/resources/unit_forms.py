@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from pathlib import PurePosixPath
 from typing import Final
 
 from quorate.model.base import LocalValue
@@ -159,7 +158,7 @@ def _names(settings: Settings, *properties: str) -> set[str]:
 
 
 def _programs(settings: Settings, *properties: str) -> set[str]:
-    return {PurePosixPath(word).name for one in properties for word in _PROGRAM.findall(settings.get(one, ""))}
+    return {word.rpartition("/")[2] for one in properties for word in _PROGRAM.findall(settings.get(one, ""))}
 
 
 def _type_of(unit: str) -> str:
