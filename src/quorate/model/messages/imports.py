@@ -150,7 +150,7 @@ PROBLEMS: Final[Messages] = {
     "import_majority": Message(
         "the addresses will run only while a majority of the nodes is up",
         cause="With keepalived, the last machine takes the addresses, even if it is only cut off from the others.",
-        remedy="use three nodes, or add a witness to two nodes: quorate quorum set --help",
+        remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
     "import_migration": Message(
         "resource {name} will be stopped and started when it moves, without live migration",
@@ -234,7 +234,7 @@ PROBLEMS: Final[Messages] = {
     "import_quorum_policy": Message(
         "no-quorum-policy={policy} was not carried over: nodes without a majority always stop their groups",
         cause="Otherwise, a group could run on both sides of a broken network.",
-        remedy="use three nodes, or add a witness to two nodes: quorate quorum set --help",
+        remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
     "import_recipient": Message(
         "the recipient {recipient} of alert receiver {name} was not carried over",
@@ -343,6 +343,6 @@ PROBLEMS: Final[Messages] = {
     "import_witness": Message(
         "this cluster has two nodes: without a witness, the loss of one node can stop all groups",
         cause="Corosync can let one of two nodes go on alone. Quorate always needs a majority.",
-        remedy="add a witness: quorate quorum set --help",
+        remedy="add a witness: docs/howto/witness.md",
     ),
 }

@@ -13,7 +13,7 @@ from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Unsettled
 from quorate.core.authority.step_context import Answered, CommitRequest
 from quorate.core.authority.timings import FAST
-from quorate.core.group_run import Respecify
+from quorate.core.group_run import BringOnline, Respecify
 from quorate.core.replication.replica import Open
 from quorate.model import keys
 from quorate.model.base import decode, encode
@@ -21,6 +21,7 @@ from quorate.model.maintenance import ResourceMaintenance
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.records import Absent, Change, Committed, KeyValue, Position, Put, Unchanged
+from quorate.model.resources.units import UnitsFact, UnitState
 from quorate.model.resources.workload import (
     Assignment,
     GroupFact,
@@ -272,3 +273,25 @@ def test_first_full_read_renews_the_lease_if_the_node_is_up_in_this_incarnation(
     loop.step(1.0)
     renewals = [output for output in loop.take() if isinstance(output, Renewal)]
     assert renewals == ([Renewal("2.a", 3, 0.9)] if life == "2.a" else [])
+
+
+def test_unit_that_is_added_to_a_running_group_starts_only_after_it_has_stopped_elsewhere() -> None:
+    def started() -> list[str]:
+        loop.step(1.0)
+        commands = [output.command for output in loop.take() if isinstance(output, HostCommand)]
+        return [command.spec.id for command in commands if isinstance(command, BringOnline)]
+
+    def report(node: int, state: UnitState, revision: int) -> None:
+        fact = UnitsFact(node=node, incarnation=f"{node}.a", units={"nginx.service": state})
+        loop.watched(Position(1, revision), [Change(keys.fact(node, "units"), encode(fact), revision)])
+
+    loop = owner_of_a_group()
+    assert started() == ["r"]
+    loop.host_state("g", "r", "online", "")
+    unit = ResourceSpec(id="u", name="u", type="systemd:nginx", group="g")
+    loop.watched(Position(1, 31), [Change(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
+    report(1, "running", 32)
+    report(2, "controlled", 33)
+    assert started() == []
+    report(1, "controlled", 34)
+    assert started() == ["u"]

@@ -18,6 +18,7 @@ from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import maintained, next_resource_maintenance_end_s
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.choose import place
+from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, Put, Unchanged, guard
@@ -148,6 +149,9 @@ class GroupOwner:
         }
         maintained_resources = maintained(self._view, group, order.wall_s)
         may_start = lease_valid and up and self._may_begin(run, assignment, order, now)
+        # A unit that is added to a running group can still run on other nodes, too.
+        stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
+        may_start = may_start and uncontrolled_unit(self._view, self.node, units_of(stopped)) is None
         commands, fact, due = run.step(
             now,
             assignment,
