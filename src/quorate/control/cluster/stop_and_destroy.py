@@ -8,9 +8,9 @@ no groups. Each node waits for the others before it ends, so every node can stil
 from __future__ import annotations
 
 from quorate.control.cluster.properties import cluster_record
+from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.wait import Condition
-from quorate.control.nodes.evict import blocked_unit_warnings
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys

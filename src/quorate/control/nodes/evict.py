@@ -7,6 +7,7 @@ coordinator removes the node's vote, its member of the database and its records 
 from __future__ import annotations
 
 from quorate.control.cluster.replace_keys import interruption_by_new_keys
+from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.groups.writes import change_node_intent
@@ -17,13 +18,11 @@ from quorate.core.membership.eviction_steps import bound_resources, stuck_groups
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
-from quorate.core.unit_control import units_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import Eviction, NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
-from quorate.model.shown_text import listed
 from quorate.schema.nodes import EvictRequest
 
 
@@ -68,12 +67,6 @@ def evict_node(
         warnings=tuple(problems),
         guards=(guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),),
     )
-
-
-def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
-    """Return a warning if the cluster has systemd units, because they stay blocked on the machines that leave it."""
-    units = sorted(units_of(known.record for known in view.resources.values()))
-    return [warning("units_stay_blocked", where="node", machines=machines, units=listed(units))] if units else []
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:

@@ -1,0 +1,14 @@
+"""Warn that the systemd units of the cluster stay blocked on a machine that leaves it (decision 0207)."""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.unit_control import units_of
+from quorate.model.problems import Problem, warning
+from quorate.model.shown_text import listed
+
+
+def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
+    """Return a warning if the cluster has systemd units. `machines` names those that leave."""
+    units = sorted(units_of(known.record for known in view.resources.values()))
+    return [warning("units_stay_blocked", where="node", machines=machines, units=listed(units))] if units else []
