@@ -67,13 +67,13 @@ def test_package_tells_needrestart_to_leave_the_node_and_the_witness_alone(lab: 
 
 
 def test_node_stops_before_the_services_that_its_disks_need(lab: Lab) -> None:
-    """A reboot stops all units in one transaction. Each stand-in notes if the node still runs when it is stopped."""
+    """A reboot stops all units at once. Each stand-in notes if the node still runs when it is stopped."""
     units = "open-iscsi iscsid multipathd blk-availability libvirtd"
     unit = "[Service]\nRemainAfterExit=yes\nExecStop=sh -c 'systemctl is-active quorate >>/run/order; :'"
     for name in units.split():
         execute(lab, 1, f'echo "{unit}" >/run/systemd/system/{name}.service')
     execute(lab, 1, f"systemctl daemon-reload && systemctl start {units} && systemctl is-active quorate")
-    execute(lab, 1, f"systemctl stop {units} quorate")
+    execute(lab, 1, f"systemctl stop quorate {units}")  # systemctl sends one job after the other
     assert execute(lab, 1, "cat /run/order").split() == ["inactive"] * 5
     assert "remote-fs.target" in execute(lab, 1, "systemctl show --property After quorate")
     execute(lab, 1, "systemctl start quorate")

@@ -78,7 +78,9 @@ class BackgroundTasks:
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
         self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
-        self.leftovers: LeftoverTask = LeftoverTask(context, hosts, self.types.wake.repeat)
+        self.leftovers: LeftoverTask = LeftoverTask(
+            context, lambda resource, may_stop: hosts.search(resource, may_stop=may_stop), self.types.wake.repeat
+        )
         self.fencing = FencingTask(context, api.agents, api.secret_keys)
         self.alerts = AlertTask(context, api.alert_sender, api.secret_keys, self._read_problems, api.entropy)
         self.compaction = CompactionTask(context)

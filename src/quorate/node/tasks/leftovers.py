@@ -7,14 +7,13 @@ here and never stopped is stopped now. Everything else is only reported, and che
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.core.leftovers import resources_to_search
 from quorate.files.start_notes import noted_resources
 from quorate.model import keys
 from quorate.node.context import NodeContext
-from quorate.node.service.hosts import HostConnections
 from quorate.node.tasks.reports import Wake
 from quorate.wire.lease_page import boot_time_s
 
@@ -24,11 +23,16 @@ RETRY_S: Final = 1.0
 
 
 class LeftoverTask:
-    """Keeps `found` up to date, and calls `changed` after each change of it."""
+    """Keeps `found` up to date, and calls `changed` after each change of it.
 
-    def __init__(self, context: NodeContext, hosts: HostConnections, changed: Callable[[], None]) -> None:
+    `search` asks the agent of a resource, with the permission to stop it. It returns None if it cannot ask now.
+    """
+
+    def __init__(
+        self, context: NodeContext, search: Callable[[str, bool], Awaitable[str | None]], changed: Callable[[], None]
+    ) -> None:
         self._context = context
-        self._hosts = hosts
+        self._ask = search
         self._changed = changed
         watched = (keys.SPEC_RESOURCE, keys.ASSIGNMENT, keys.MEMBER, keys.INTENT_GROUP, keys.INTENT_NODE)
         self.wake = Wake((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
@@ -60,7 +64,7 @@ class LeftoverTask:
                 continue
             if wanted().get(resource) != may_stop:  # the cluster has changed while another agent was asked
                 continue
-            found = await self._hosts.search(resource, may_stop=may_stop)
+            found = await self._ask(resource, may_stop)
             is_complete = is_complete and found is not None
             if found:
                 self.found[resource], self._asked[question] = found, boot_time_s()
