@@ -293,6 +293,39 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
     selector.close()
 
 
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_unused_file_system_is_unmounted_before_its_end_is_proven(disk: tuple[str, str], tmp_path: Path) -> None:
+    """With Linux 6.1, the unmount of ext4 writes the superblock, even after a shutdown."""
+    device, number = disk[0], file_systems.device_number(disk[0])
+    mount("--mkdir", device, tmp_path / "data")
+    handle = file_systems.end_file_system(device, number)
+    ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
+    os.close(handle)
+    assert ending is not None
+    assert (ending.si_status, file_systems.is_released(device)) == (0, True)
+
+
+def test_mount_does_not_use_blocks_that_this_node_has_read_before_another_node_changed_them(
+    service: ServiceEnd, tmp_path: Path
+) -> None:
+    """Linux 6.1 uses such blocks if the block size does not change at the mount. Newer kernels drop them."""
+    image, point = tmp_path / "image", tmp_path / "data"
+    subprocess.run(("mkfs.ext4", "-q", "-b", "1024", image, "8M"), check=True, capture_output=True)
+    device = subprocess.check_output(("losetup", "--find", "--show", image), text=True).strip()
+    try:
+        with Path(device).open("rb") as open_elsewhere:
+            bring_online(service, opened((device, "ext4"), point))
+            service.send(Offline("r", 1))
+            service.state(ReportedState.OFFLINE)
+            open_elsewhere.read()
+            subprocess.run(("debugfs", "-w", "-R", "mkdir new", image), check=True, capture_output=True)
+            bring_online(service, opened((device, "ext4"), point), 2)
+            assert (point / "new").is_dir()
+    finally:
+        unmount_all(mounts_of_device(device, file_systems.device_number(device)))
+        subprocess.run(("losetup", "--detach", device), check=True)
+
+
 def test_file_system_is_shut_down_at_all_its_mounts(disk: tuple[str, str], tmp_path: Path) -> None:
     device, _ = disk
     first, second = tmp_path / "data", tmp_path / "second"

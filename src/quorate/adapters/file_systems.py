@@ -309,11 +309,16 @@ def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
                     shut_down(mount)
                 else:  # unmounting writes, but the group starts elsewhere only after the proof
                     _kill_and_unmount([mount])
+            # With Linux 6.1, the unmount of ext4 writes the superblock even now. So it comes before the proof, unless
+            # a program prevents it, or a mount inside could hang.
+            left = mounts_of_device(device, number)  # the shutdown has changed their options
+            if len(with_inner_mounts(left)) == len(left):
+                unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])
             flush_device(device, number)
             if is_released(device) or (mounts and all(mount.type in CAN_BE_SHUT_DOWN for mount in mounts)):
                 ENDED.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _proof_path(number).touch()
-                _unmount_later(mounts)  # unmounting writes nothing any more, so nobody waits for it
+                _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)
         time.sleep(RETRY_PAUSE_S)
     finally:  # after any other error too: otherwise, this process would go on as a second sentinel

@@ -124,6 +124,8 @@ class HostedMounts(Mounts):
         with _closing(folder):
             await self._hold(path, holding)
             if isinstance(holding, FileSystemHolding):
+                with contextlib.suppress(OSError):  # the mount says what is wrong with the device
+                    await asyncio.to_thread(file_systems.drop_cache, path)
                 refusal = await _mount_on(folder, *words)
             else:  # the helper programs of network file systems look the folder up by its name
                 refusal = await (_run("mount", *words, str(place)) if is_guarded else _mount_by_detour(folder, *words))
