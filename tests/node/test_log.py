@@ -41,7 +41,7 @@ def test_same_reason_for_a_retry_is_logged_once_a_minute(capsys: pytest.CaptureF
         (0.0, "slow"),
         (0.5, "slow"),
         (1.0, "gone"),
-        (1.5, "gone"),
+        (1.5, "slow"),
         (1.0 + RETRY_PERIOD_S, "gone"),
     ):
         log.retry("votes", detail=detail)

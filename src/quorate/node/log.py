@@ -43,8 +43,8 @@ class ServiceLog:
     def __init__(self, now_s: Callable[[], float] = boot_time_s) -> None:
         self._now_s = now_s
         self._min_level = LEVELS.index("info")
-        self._retries: dict[str, tuple[str, float]] = {}
-        """For each event: the last reason for a retry that was logged, and when."""
+        self._retries: dict[tuple[str, str], float] = {}
+        """The events and reasons of the retries that were logged lately, and until when they are not repeated."""
 
     def set_level(self, own: str, of_cluster: int = NORMAL) -> None:
         """From now on, log only events of a certain level and of more severe levels.
@@ -70,9 +70,9 @@ class ServiceLog:
     def retry(self, event: str, *, detail: str) -> None:
         """Log why a task tries something again. The same reason is logged only once in `RETRY_PERIOD_S`."""
         now_s = self._now_s()
-        former, logged_s = self._retries.get(event, ("", 0.0))
-        if detail != former or now_s >= logged_s + RETRY_PERIOD_S:
-            self._retries[event] = detail, now_s
+        self._retries = {retry: until_s for retry, until_s in self._retries.items() if now_s < until_s}
+        if (event, detail) not in self._retries:
+            self._retries[event, detail] = now_s + RETRY_PERIOD_S
             self.info(event, detail=detail)
 
     def warning(self, event: str, **fields: object) -> None:

@@ -55,7 +55,13 @@ class Cluster:
         return int(self.run(number, "pgrep", "--full", pattern))
 
     def wait_for_all_votes(self) -> None:
-        until("all three vote", lambda: all(len(voters_up(self.lab, on)) == 3 for on in (1, 2)), LIMIT_S)
+        """Wait until the status has no problem. Just after a start, the votes alone show the state before it."""
+
+        def is_healthy(on: int) -> bool:
+            status = shown(self.lab, "cluster", "status", on=on)
+            return bool(status) and not status["problems"] and len(status["store"]["voters_up"]) == 3
+
+        until("all three vote", lambda: is_healthy(1) and is_healthy(2), LIMIT_S)
 
 
 @pytest.fixture(scope="module")
@@ -71,6 +77,7 @@ def cluster() -> Iterator[Cluster]:
                 made.lab.power_on(number, PROGRAM)
                 made.disks.attach(number)
             until("both nodes vote", lambda: len(voters_up(made.lab)) == 2, LIMIT_S)
+            quorate_output(made.lab, 1, "cluster", "set", "quarantine_threshold=0")
             quorate_output(made.lab, 1, "quorum", "set", "node_and_disk_majority", "--device", path(DISK), "--wait")
             made.wait_for_all_votes()
             yield made
@@ -131,7 +138,15 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
     until("the status says so", lambda: "the data of the quorum resource are missing" in status(), LIMIT_S)
     cluster.lab.power_on(3 - holder, PROGRAM)
     cluster.disks.attach(3 - holder)
-    until("the data are made again", lambda: "quorum resource are missing" not in status(), LIMIT_S)
+    members = ("pgrep", "--full", "data-dir.*/proc/self/fd")
+    until(
+        "a new member runs on the disk",
+        lambda: any(
+            backends.run(cluster.lab.backend, cluster.lab.machine(on), members, limit_s=LIMIT_S, capture=True).stdout
+            for on in (1, 2)
+        ),
+        LIMIT_S,
+    )
     cluster.wait_for_all_votes()
 
 
