@@ -157,6 +157,8 @@ async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClie
             address = re.search(r'"Listening on" address=(\S+)', line)
         reading = asyncio.create_task(process.stderr.read())  # a full pipe would stop Prometheus
         async with httpx2.AsyncClient(base_url=f"http://{address[1]}/api/v1", trust_env=False) as http:
+            while (await http.get("/rules")).status_code != 200:  # noqa: ASYNC110 - it listens before it is ready
+                await asyncio.sleep(0.1)
             yield http
     finally:
         process.terminate()

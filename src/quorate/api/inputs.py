@@ -17,7 +17,7 @@ import msgspec
 from quorate.control.execution.list_part import MAX_LIMIT
 from quorate.control.execution.lookup import whole_number
 from quorate.control.execution.names import unknown_input
-from quorate.model.base import DECODING_ERRORS, Value
+from quorate.model.base import DECODING_ERRORS, Value, prepared
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
 
 V = TypeVar("V", bound=Value)
@@ -49,7 +49,7 @@ def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
     good: dict[str, Any] = {}
     for name in (known for known in fields if known in raw):
         try:
-            good[name] = msgspec.convert(raw[name], fields[name].type)
+            good[name] = msgspec.convert(raw[name], prepared(fields[name].type))
             unknown += _ignored_fields(raw[name], good[name], name)
         except DECODING_ERRORS as problem:
             why = str(problem)[:MAX_FAULT_CHARACTERS]  # the message can contain the whole wrong value

@@ -6,6 +6,7 @@ functional level was raised.
 
 from __future__ import annotations
 
+import threading
 from functools import cache
 from types import GenericAlias, UnionType
 from typing import Any, Final, TypeVar, Union, dataclass_transform, get_args, get_origin
@@ -84,7 +85,7 @@ def encode_all_fields(value: Value) -> bytes:
 
 def _complete(value: Value) -> msgspec.Struct:
     # msgspec does this for the status of 1,000 groups in a tenth of the time that a loop in Python takes.
-    return msgspec.convert(value, _complete_type(type(value)), from_attributes=True)
+    return msgspec.convert(value, prepared(_complete_type(type(value))), from_attributes=True)
 
 
 @cache
@@ -105,6 +106,21 @@ def _complete_hint(hint: Any) -> Any:  # noqa: ANN401 - a type hint
     return Union[inner] if origin in {Union, UnionType} else origin[inner]  # noqa: UP007 - made at run time
 
 
+_preparing: Final = threading.RLock()
+_prepared: Final[dict[object, object]] = {}
+
+
+def prepared(kind: type[T]) -> type[T]:
+    """Return a type after msgspec has examined it and all types in it. Use this where threads can decode the type.
+
+    msgspec examines a type at its first use. If a second thread uses the type meanwhile, the process crashes.
+    """
+    if kind not in _prepared:
+        with _preparing:
+            _prepared[kind] = msgspec.json.Decoder(kind)
+    return kind
+
+
 def encode(value: object) -> bytes:
     """Return the value as JSON. Equal values give equal bytes."""
     return msgspec.json.encode(value)
@@ -113,6 +129,6 @@ def encode(value: object) -> bytes:
 def decode(data: bytes, kind: type[T], where: str = "value") -> T:
     """Return the value of type `kind` that is in `data` as JSON. Raise Damaged if there is none."""
     try:
-        return msgspec.json.decode(data, type=kind)
+        return msgspec.json.decode(data, type=prepared(kind))
     except DECODING_ERRORS as error:
         raise Damaged(where, str(error)) from error

@@ -23,7 +23,7 @@ from typing import Final
 
 import msgspec
 
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import Damaged, Value, decode, encode, prepared, replace
 from quorate.model.problems import has_errors, quoted
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.programs import python_module
@@ -198,7 +198,7 @@ def _ask(name: str, version: str) -> ManifestAnswer:
     del version
     text = output_of(python_module("quorate.resources.manifest_reader", name), ANSWER_LIMIT_S)
     try:
-        return msgspec.json.decode(text, type=ManifestAnswer)
+        return msgspec.json.decode(text, type=prepared(ManifestAnswer))
     except msgspec.DecodeError:
         raise _NoAnswer from None
 
