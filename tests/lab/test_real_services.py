@@ -179,6 +179,24 @@ def test_socket_and_companion_of_a_unit_move_with_it_and_start_nowhere_else(lab:
         shell(lab, node, "systemctl disable shop.socket shop")
 
 
+def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_the_lease(lab: Lab) -> None:
+    for node in NODES:
+        shell(lab, node, "mkdir /etc/systemd/system/legacy.service.d")
+    files = {
+        "/usr/local/bin/legacy": "#!/bin/sh\nexec su - nobody -s /bin/sh -c 'exec sleep 86425'\n",
+        "legacy.service": "[Service]\nExecStart=/usr/local/bin/legacy\n",
+        "/etc/systemd/system/legacy.service.d/zz.conf": "[Unit]\nConditionPathExists=\n[Service]\nRestart=always\n",
+    }
+    install(lab, files)
+    with group(lab, "legacy --type systemd:legacy"):
+        shell(lab, 1, "systemctl start legacy")
+        check_only_on(lab, 3, "systemctl is-active legacy")
+        until("the program runs", lambda: where(lab, "pgrep -xf 'sleep 86425'") == [3], LIMIT_S)
+        lab.cut(3, "others")
+        until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), LIMIT_S)
+        check_one_owner(where(lab, "pgrep -xf 'sleep 86425' || systemctl is-active legacy", (3,)))
+
+
 @pytest.mark.soak
 def test_unit_runs_on_while_systemd_replaces_itself_and_fails_if_its_clean_up_hangs(lab: Lab) -> None:
     program = """sh -c '(trap "" TERM; exec sleep 86424) & exec sleep 86423'"""

@@ -69,6 +69,7 @@ def test_one_time_units_of_debian_need_their_stop_with_all_companions() -> None:
         ({"ExecStart": command("/usr/bin/env docker-compose up")}, "uses docker-compose"),
         ({"Requires": "docker.service"}, "uses docker.service"),
         ({"ExecStartPre": command("/sbin/ip address add 192.0.2.1 dev eth0")}, "changes the machine with ip"),
+        ({"ExecStartPre": command("/bin/systemctl start child")}, "starts other units"),
         ({"PAMName": "login"}, "opens a login session"),
         ({"Type": "forking", "RemainAfterExit": "yes"}, "stays active without a process"),  # an init script
     ],
@@ -93,6 +94,11 @@ def test_triggers_stop_first_and_companions_in_the_reverse_order_of_their_start(
     found = form(others, TriggeredBy="app.socket app.timer", Wants=f"{companions} other.service", ConsistsOf=companions)
     assert found.members == ("app.socket", "app.timer", "after.service", "app.service", "before.service")
     assert found.triggers == ("app.socket",)
+
+
+def test_companion_that_would_start_at_boot_starts_with_its_unit_instead() -> None:
+    found = form({"part.service": {"UnitFileState": "enabled"}}, ConsistsOf="part.service")
+    assert (found.members, found.triggers) == (("app.service", "part.service"), ("part.service",))
 
 
 def test_unit_that_lets_systemd_mount_a_disk_on_demand_is_refused() -> None:

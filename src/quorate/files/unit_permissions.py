@@ -2,7 +2,8 @@
 
 Each unit gets an additional *settings file*. With it, systemd starts the unit only while the *permission file* of the
 unit exists. A permission file contains the control group of its unit. So every process of Quorate, and also the stop
-commands of `quorate.service`, can end the unit without the help of systemd.
+commands of `quorate.service`, can end the unit without the help of systemd. The names of settings files begin
+with `~`, so that systemd reads them last, and no other file can undo them.
 
 If it is not enough to kill its processes, a running unit also has a *stop list*, with the units that systemd must stop
 (decision 0207).
@@ -25,7 +26,7 @@ from quorate.files.paths import write_file
 PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
 SETTINGS: Final = Path("/etc/systemd/system")
-BLOCK_FILE: Final = "former-cluster.conf"
+BLOCK_FILE: Final = "~former-cluster.conf"
 """The settings file that keeps a unit from starting after this machine has left its cluster."""
 
 _CONDITION_TEXT: Final = """\
@@ -33,7 +34,14 @@ _CONDITION_TEXT: Final = """\
 [Unit]
 ConditionPathExists={permission}
 """
-_UNIT_TEXT: Final = "Before=quorate.service\n\n[Service]\nRestart=no\n"
+_UNIT_TEXT: Final = """\
+Before=quorate.service
+
+[Service]
+Restart=no
+# su must not open a login session, because systemd would move the program out of this unit.
+Environment=XDG_SESSION_CLASS=none
+"""
 _BLOCK_TEXT: Final = """\
 # Written by Quorate: this unit was a resource of a cluster that this machine has left, and may still run there.
 # To let this machine start the unit again, delete this file, and run: systemctl daemon-reload
@@ -51,8 +59,8 @@ def take_control(members: Mapping[str, Iterable[str]]) -> bool:
     wanted: dict[Path, str] = {}
     for unit, names in members.items():
         text = _CONDITION_TEXT.format(unit=unit, permission=permission_path(unit))
-        wanted |= {SETTINGS / f"{name}.d" / f"quorate.{unit}.conf": text for name in names if name != unit}
-        wanted[SETTINGS / f"{unit}.d" / "quorate.conf"] = text + _UNIT_TEXT
+        wanted |= {SETTINGS / f"{name}.d" / f"~quorate.{unit}.conf": text for name in names if name != unit}
+        wanted[SETTINGS / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT
     written = [path for path, text in wanted.items() if _write(path, text)]
     unused = {*_settings_files(), *(path.with_name(BLOCK_FILE) for path in wanted)} - wanted.keys()
     return bool([path for path in unused if _delete(path)] or written)
@@ -77,7 +85,7 @@ def blocked_units() -> dict[str, Path]:
 
 
 def _settings_files() -> list[Path]:
-    return [*SETTINGS.glob("*.service.d/quorate.conf"), *SETTINGS.glob("*.d/quorate.*.service.conf")]
+    return [*SETTINGS.glob("*.service.d/~quorate.conf"), *SETTINGS.glob("*.d/~quorate.*.service.conf")]
 
 
 def _write(path: Path, text: str) -> bool:

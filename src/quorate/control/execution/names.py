@@ -14,6 +14,7 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
 from quorate.model.problems import MAX_NAME_LENGTH, Problem, error, quoted, similar_name
 from quorate.model.records import Guard, Put, Write, guard
+from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.units import unit_of
 from quorate.model.shown_text import readable
 
@@ -69,7 +70,7 @@ def type_problem(types: TypeCatalogue, name: str, where: str) -> Problem:
     """Return the problem that this node cannot use a type: it is unknown, or its code is missing or faulty."""
     if ":" in name or name in types.names():
         installed = types.search("")
-        is_refused = name in installed or unit_of(name)  # the reason then says what to use instead
+        is_refused = name in installed or unit_of(name) or agent_refusal(name.rpartition(":")[2])
         similar = "" if is_refused else similar_name(name, installed)
         return error("type_unusable", where=where, similar=similar, type=quoted(name), reason=types.why_unusable(name))
     return unknown_input("resource type", name, types.names(), where)

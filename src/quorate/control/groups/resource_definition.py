@@ -69,6 +69,8 @@ def objections_of_type(
     found, place = types.objection(manifest.name, name, values), "properties" if values else "type"
     if found is None:
         return []
+    if found.only_needs_proof:
+        return [warning("unit_requires_proof", where="type", unit=unit_of(manifest.name), reason=found.reason)]
     if not found.everywhere:
         return [warning("type_misses_something", where=place, type=manifest.name, reason=found.reason)]
     if unit := unit_of(manifest.name):

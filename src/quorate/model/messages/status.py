@@ -289,7 +289,7 @@ PROBLEMS: Final[Messages] = {
         "{unit:UNIT} requires the proof 'watchdog', because it {reason:REASON}",
         cause="To kill the processes of this unit does not end it. Only its stop commands do, and a node that has "
         "failed may never run them.",
-        remedy="set up a watchdog or a fence device for each node: docs/howto/fencing.md",
+        remedy="make sure that each node has a watchdog or a fence device: docs/howto/fencing.md",
     ),
     "watchdog_missing": Message(
         "group {group} requires the proof 'watchdog', but no watchdog or fence device can give this proof "

@@ -141,6 +141,8 @@ class Objection(Value, frozen=True, kw_only=True):
     reason: str
     everywhere: bool
     """True if the properties are wrong on every node. False if only this node cannot run the resource."""
+    only_needs_proof: bool = False
+    """True if the resource can run, and `reason` only says why its group requires a stronger proof."""
 
 
 def check_properties(

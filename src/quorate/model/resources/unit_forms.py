@@ -51,6 +51,7 @@ _CHANGERS: Final = frozenset(
 """Programs whose changes of the machine outlive all processes."""
 _IP_CHANGE: Final = re.compile(r"\bip\s[^;|&]*\b(add|del|delete|replace|set|flush)\b")
 """A call of `ip` that changes something. Many units only wait with it for an address."""
+_UNIT_START: Final = re.compile(r"\b(systemctl|service|invoke-rc\.d)\s[^;|&]*\b(re)?start\b")
 _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
 
 
@@ -66,7 +67,7 @@ class UnitForm(LocalValue, kw_only=True):
     members: tuple[str, ...] = ()
     """The unit, its sockets and timers, and the units that start and stop with it, in the order of their stop."""
     triggers: tuple[str, ...] = ()
-    """The enabled sockets, timers and paths of the unit, which must start with it."""
+    """The members that are enabled. They would start at boot, so they must start with the unit."""
 
 
 def related_units(settings: Settings) -> frozenset[str]:
@@ -92,7 +93,9 @@ def form_of(unit: str, known: Mapping[str, Settings]) -> UnitForm:
         refusal=_refusal(unit, own) or (_mount_refusal(mounted) if mounted is not None else ""),
         needs_stop=_need_of_stop(own, parts),
         members=(*triggers, *later, unit, *(part for part in parts if part not in later)),
-        triggers=tuple(name for name in triggers if known[name].get("UnitFileState", "").startswith("enabled")),
+        triggers=tuple(
+            name for name in (*triggers, *parts) if known[name].get("UnitFileState", "").startswith("enabled")
+        ),
     )
 
 
@@ -132,7 +135,9 @@ def _need_of_stop(own: Settings, parts: list[str]) -> str:
     if own["RemainAfterExit"] == "yes":
         return "stays active without a process"
     if parts:
-        return f"also starts {listed(parts)}"
+        return f"has companions ({listed(parts)})"
+    if any(_UNIT_START.search(own.get(one, "")) for one in ("ExecStartPre", "ExecStart", "ExecStartPost")):
+        return "starts other units with a command"
     changes_network = any(_IP_CHANGE.search(own.get(one, "")) for one in _COMMANDS)
     if changers := sorted(programs & (_CHANGERS | {"ip"} if changes_network else _CHANGERS)):
         return f"changes the machine with {listed(changers)}"
@@ -140,8 +145,8 @@ def _need_of_stop(own: Settings, parts: list[str]) -> str:
 
 
 def _parts(settings: Settings) -> set[str]:
-    """Return the units that start with a unit and stop with it. Units that it only needs, such as rpcbind, are none."""
-    return _names(settings, *_PULLED) & _names(settings, *_TIED)
+    """Return the companions of a unit, which stop with it. Units that it only needs, such as rpcbind, are none."""
+    return _names(settings, "ConsistsOf") | (_names(settings, *_PULLED) & _names(settings, *_TIED))
 
 
 def _with_parts(unit: str, known: Mapping[str, Settings]) -> list[str]:

@@ -89,4 +89,6 @@ async def _objection_to_unit(unit: str) -> Objection | None:
         return Objection(reason=f"this node has no systemd unit {unit}", everywhere=False)
     if form.fault:
         return Objection(reason=f"{unit} {form.fault}", everywhere=False)
-    return Objection(reason=form.refusal, everywhere=True) if form.refusal else None
+    if form.refusal:
+        return Objection(reason=form.refusal, everywhere=True)
+    return Objection(reason=form.needs_stop, everywhere=False, only_needs_proof=True) if form.needs_stop else None
