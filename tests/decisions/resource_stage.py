@@ -185,6 +185,12 @@ class ResourceStage(Stage):
         self.run.reported(name, run.state, "", replace(run.flags, check=result))
         return self.settle()
 
+    def interface(self, name: str, what: str) -> Iterable[str]:
+        """The host reports that the interface of an address is `lost`, or `back`."""
+        run = self.run.resources[name]
+        self.run.reported(name, run.state, "", replace(run.flags, waits_for_network=what == "lost"))
+        return self.settle()
+
     def maintenance(self, name: str, what: str) -> Iterable[str]:
         """`begins` or `ends`, for a resource or for `the group`."""
         if name == "the group":
@@ -297,6 +303,7 @@ class ResourceStage(Stage):
     verbs: ClassVar[tuple[Verb, ...]] = (
         Verb("resource {name}", resource),
         Verb("resource {name} {rest...}", resource),
+        Verb("the interface of {name} is {what}", interface),
         Verb("{name} is set {rest...}", change),
         Verb("{name} fails to start", fails_to_start),
         Verb("{name} cannot start {where}", cannot_start),

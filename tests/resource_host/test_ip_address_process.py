@@ -202,7 +202,8 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
             index = next(link.index for link in routes.links() if link.name == "link0")
             assert set(sentinel.held) == {AddressHolding(index, ADDRESS, 24)}
             assert guard.protected() == (ADDRESS,)
-        assert not [report for report in service.seen if isinstance(report, State)]
+        states = [(one.state, one.waits_for_network) for one in service.seen if isinstance(one, State)]
+        assert set(states) == {(ReportedState.ONLINE, True), (ReportedState.ONLINE, False)}
         sentinel.grants = False  # as after the sentinel has removed the address itself
         ip(f"address delete {ADDRESS}/24 dev link0")
         assert who_has(client, 500) is None

@@ -46,7 +46,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         steps = "; ".join(found.steps_against(why)) or details
         return error("group_does_not_run", where=name, group=name, reason=why, steps=steps)
 
-    return tuple(limited_problems(found.why_not_running, problem))
+    return tuple(limited_problems(found.causes(), problem))
 
 
 def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tuple[Problem, ...]:

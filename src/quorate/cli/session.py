@@ -125,7 +125,7 @@ class Session:
 
         say_json(with_all_fields(value), indent=2)
 
-    def finish(self, changed: ChangeResponse, done: str, begun: str = "") -> NoReturn:
+    def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
         """Print the result of a change, and exit with the exit status for this result."""
         if self.as_json:
             self.print_json(changed)
@@ -137,7 +137,7 @@ class Session:
             elif not changed.changed and changed.outcome in {"accepted", "done"}:
                 say(f"{changed.name}: no change needed")
             else:
-                words = {"done": done, "accepted": begun or done, "pending": "not complete yet"}
+                words = {"done": done, "accepted": begun or done, "pending": "not complete yet", "failed": failed}
                 say(f"{changed.name}: {words.get(changed.outcome, changed.outcome)}")
         sys.exit({"failed": Exit.FAILED, "pending": Exit.PENDING}.get(changed.outcome, Exit.OK))
 

@@ -60,7 +60,10 @@ class HostedAddresses(Addresses):
         holdings: HoldingsClient,
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
+        on_wait: Callable[[bool], None] = lambda _: None,
     ) -> None:
+        """`on_wait` is told if any address waits to be added again, each time that this may have changed."""
+        self._on_wait = on_wait
         self._resource_id = resource_id
         self._address_table = address_table
         self._holdings = holdings
@@ -122,6 +125,7 @@ class HostedAddresses(Addresses):
     async def remove(self, address: ServiceAddress) -> None:
         self._watches.pop(address, None)
         _cancel(self._restorations, address)
+        self._on_wait(bool(self._restorations))
         _cancel(self._announcements, address)
         await self._release(address)
 
@@ -180,6 +184,7 @@ class HostedAddresses(Addresses):
         if address in self._watches and address not in self._restorations:
             work = self._restore(address, self._watches[address], why)
             self._restorations[address] = asyncio.create_task(work, name=f"restore {address.address}")
+            self._on_wait(True)
         return address in self._watches
 
     async def _restore(self, address: ServiceAddress, watch: _Watch, why: str) -> None:
@@ -197,6 +202,7 @@ class HostedAddresses(Addresses):
         else:
             self.announce(address)
             self._log(f"{address.address} works again after {clock.time() - began_s:.1f} s ({why})")
+        self._on_wait(bool(self._restorations))
 
     async def _add_again(self, address: ServiceAddress, watch: _Watch) -> str:
         """Add an address to the interface with the same name. Return why this is not possible now, or ""."""

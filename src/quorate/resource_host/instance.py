@@ -74,6 +74,7 @@ class Instance:
         self.reports = ProgramReports()
         """What the programs of the resource have reported since the last start."""
         self._has_start_note = False
+        self._waits_for_network = False
         self._probed_token = 0
         self._lost_network_token = 0
         """The assignment under which the resource has just lost its network, and has waited for it already."""
@@ -124,7 +125,14 @@ class Instance:
             found=self.found,
             maintained=resource.maintained,
             check=self._health_check.result,
+            waits_for_network=self._waits_for_network and self.is_primary,
         )
+
+    def note_network_wait(self, waits: bool) -> None:
+        """Report if an address waits for its interface, because health checks of the group can fail meanwhile."""
+        is_news, self._waits_for_network = waits != self._waits_for_network, waits
+        if is_news and self.is_primary:
+            self._resource_host.report(self.state())
 
     def change(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
         """Take a changed specification of the resource.

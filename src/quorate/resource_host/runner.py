@@ -211,7 +211,8 @@ class Runner:
         processes = HostedProcesses(
             resource_id, self._launcher, self._holdings, lease_is_valid, extra_environment, log_output, socket
         )
-        addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid, log_output)
+        on_wait = instance.note_network_wait
+        addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid, log_output, on_wait)
         units = HostedUnits(resource_id, self._holdings, lease_is_valid)
         mounts = HostedMounts(resource_id, self._holdings, lease_is_valid, log_output)
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)

@@ -291,6 +291,8 @@ class State(_Message, frozen=True, tag="state"):
     """True if failed health checks have no effect at present."""
     check: CheckResult | None = None
     """The result of the additional health check, while the resource is online."""
+    waits_for_network: bool = False
+    """True while the resource is online, but one of its addresses waits for its interface."""
 
 
 class ReplicaReport(_Message, frozen=True, tag="replica"):

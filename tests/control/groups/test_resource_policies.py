@@ -9,6 +9,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
+from quorate.api.failure_reasons import failure_reasons
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
@@ -166,8 +167,30 @@ async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_pr
     assert await wait_until_steady(world, made.id, started, 0.0) == "done"
     await report(world, app=ResourceFact(state="online", flags=flags, check_is_proven=True))
     cause = "the health check of resource app has not passed since the start: HTTP status 404"
-    assert problems_of_groups(world) == [f"error: group web should be online, but is still starting: {cause}"]
+    assert problems_of_groups(world) == [f"error: group web should be online, but is starting: {cause}"]
     assert await wait_until_steady(world, made.id, started, 0.0) == "pending"
+    explained = explain_group_view(world, "web")
+    assert {show_group(world, "web").state, show_resource(world, "app").state, explained.state} == {"starting"}
+    assert "quorate resource set app --health-check CHECK" in explained.what_would_help[0]
+
+
+@pytest.mark.parametrize(("check", "warnings"), [("http://192.0.2.8:80/", 1), ("http://192.0.2.80/", 0)])
+async def test_change_of_a_value_that_a_health_check_names_gives_a_warning(
+    world: NodeInMemory, check: str, warnings: int
+) -> None:
+    await make(world, "address", type="ip_address", properties={"address": "192.0.2.8"})
+    await make(world, "app", {"health_check": check})
+    changed = await change(world, "address", properties={"address": "192.0.2.9"})
+    assert [one.code for one in changed.warnings].count("health_check_names_old_value") == warnings
+
+
+async def test_wait_that_fails_names_the_cause_without_its_consequences(world: NodeInMemory) -> None:
+    await make(world, "disk")
+    made = await make(world, "app", depends_on="[disk]")
+    await run_group(world)
+    await report(world, disk=ResourceFact(state="cannot_here", detail="no disk"), app=ResourceFact(state="offline"))
+    (problem,) = failure_reasons(world, made, 0.0)
+    assert "no disk" in problem.what
 
 
 async def test_start_order_that_forms_a_circle_with_dependencies_is_refused(world: NodeInMemory) -> None:

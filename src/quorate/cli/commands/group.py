@@ -176,7 +176,7 @@ def move(session: Session, name: str, to: str, return_on_error: bool, queue: boo
 
     request = MoveRequest(to=to, return_on_error=return_on_error, queue=queue)
     changed = session.change("POST", "groups", name, "move", body=request, ignore_locked=ignore_locked)
-    session.finish(changed, "moved", "is being moved")
+    session.finish(changed, "moved", "is being moved", failed="the move has failed")
 
 
 @group.command("cancel-move")

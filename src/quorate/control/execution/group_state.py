@@ -90,9 +90,9 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     intent, assignment = view.intent(group), assignment_of(view, group)
     members = view.resources_of.get(group, {}).values()
     states = [
-        (shown_fact(view, resource).state, not resource.critical and should_be_online(resource, intent))
+        (fact.working_state, False) if resource.critical else (fact.state, should_be_online(resource, intent))
         for resource in members
-        if not shown_fact(view, resource).is_spare
+        if not (fact := shown_fact(view, resource)).is_spare
     ]
     counting = [state for state, is_failure_ignored in states if not (is_failure_ignored and state in STOPPED_STATES)]
     found = group_state(counting or [state for state, _ in states] or ["offline"])

@@ -121,5 +121,5 @@ def _view(view: ClusterView, spec: ResourceSpec) -> DependencyView:
         provides_for=tuple(sorted(users, key=str.casefold)),
         starts_after=tuple(sorted((title(own) for own in spec.starts_after), key=str.casefold)),
         parts=tuple(tuple(title(own) for own in part) for part in spec.depends_on),
-        state=shown_state(shown_fact(view, spec).state),
+        state=shown_state(shown_fact(view, spec).working_state),
     )

@@ -26,6 +26,7 @@ from quorate.control.groups.dependencies import (
 from quorate.control.groups.requirements import clear_secret_problems, instance_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -201,6 +202,7 @@ def change_resource(
         problems += _shared_value_warnings(view, manifest, changed)
     if manifest is not None and resource_fact(view, spec).state == "online":
         problems += _delayed_change_warnings(manifest, spec, changed)
+    problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
     return audited(change, change_context, "set", "resource")
 

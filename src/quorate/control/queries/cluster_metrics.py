@@ -121,5 +121,5 @@ def _states(context: ReadContext) -> Iterator[Metric]:
         owner = names.get(assignment.owner, "") if assignment is not None else ""
         groups.add_metric((name, owner, state_of(view, group)), 1)
         for spec in view.resources_of.get(group, {}).values():
-            resources.add_metric((name, spec.name, shown_state(shown_fact(view, spec).state)), 1)
+            resources.add_metric((name, spec.name, shown_state(shown_fact(view, spec).working_state)), 1)
     yield from (groups, resources)

@@ -86,7 +86,7 @@ def explain_resource_view(context: Context, name: str) -> ResourceExplanation:
         as_of=as_of(context),
         resource=found.resource,
         group=found.group,
-        state=shown_state(shown_fact(context.view, spec).state),
+        state=shown_state(shown_fact(context.view, spec).working_state),
         why_so=found.why_so,
         waits_for=found.waits_for,
         if_it_fails=found.if_it_fails,

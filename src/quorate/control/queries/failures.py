@@ -138,8 +138,7 @@ def outage_problems(view: ClusterView, group: GroupView, wall_s: float) -> list[
     cause = _outage_cause(view, group.id, wall_s)
     why = f": {cause}" if cause else ""
     if group.state != "failed":
-        state = "still starting" if group.state == "online" else readable(group.state)
-        return [error("group_not_online", where=where, group=group.name, state=state, why=why)]
+        return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
     failed = [one for one in group.resources if one.state == "failed"]
     if failed and all(one.restart_at for one in failed):
         at = max(one.restart_at for one in failed)

@@ -155,7 +155,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         name=spec.name,
         type=spec.type,
         group=group.record.name if group else spec.group,
-        state=shown_state(fact.state),
+        state=shown_state(fact.working_state),
         reported=fact.state if fact.state != shown_state(fact.state) else "",
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.health_check import check_words
+from quorate.core.explain.health_check import check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
     end_of_maintenance,
@@ -75,6 +75,12 @@ class Explanation(LocalValue):
     resource_steps: Mapping[str, tuple[str, ...]]
     """For each sentence in `why_not_running` about one resource: what would help this resource."""
     nodes: tuple[NodeRank, ...]
+
+    def causes(self) -> tuple[str, ...]:
+        """Return `why_not_running` without what only follows from the failure of a resource."""
+        if not any(self.resource_steps.values()):
+            return self.why_not_running
+        return tuple(why for why in self.why_not_running if self.steps_against(why) or why not in self.resource_steps)
 
     def steps_against(self, why: str) -> tuple[str, ...]:
         """Return what would help against one sentence in `why_not_running`."""
@@ -204,6 +210,7 @@ def _obstacles(
         state = fact.resources.get(resource.id) if fact is not None else None
         if state is not None and state.awaits_check:
             sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
+            remedies.append(f"wait until resource {resource.name} has started; {step_to_correct_check(resource)}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
         if state is not None and state.is_spare:
@@ -216,7 +223,7 @@ def _obstacles(
         sentences.append(f"{with_kind(owner)} is paused, so no resource starts there")
         remedies.append(f"quorate node resume {owner}" + (f", or quorate group move {name!r}" if movable else ""))
     remedies += _steps_for_unfit_owner(placement_state, group, assignment.owner) if sentences else []
-    sentences += _explain_failover_limit(placement_state, group, assignment, fact, remedies)
+    sentences += _explain_failover_limit(placement_state, group, assignment, fact, remedies, resource_steps)
     return sentences, remedies
 
 
@@ -334,6 +341,7 @@ def _explain_failover_limit(
     assignment: Assignment,
     fact: GroupFact | None,
     remedies: list[str],
+    resource_steps: dict[str, tuple[str, ...]],
 ) -> list[str]:
     """If the owner has given up the group, explain why the group stays on the owner all the same."""
     view = placement_state.view
@@ -342,6 +350,10 @@ def _explain_failover_limit(
     sentences: list[str] = []
     limit = failover_limit(view, group)
     recent = recent_failovers(view, group, assignment, DecisionTime(placement_state.wall_s))
+    if len(recent) >= limit > 0 and set(recent) <= set(assignment.failed_starts):
+        sentences.append(f"the group stays on its owner: it could not start in {counted(len(recent) + 1, 'attempt')}")
+        resource_steps[sentences[-1]] = ()
+        return sentences
     if len(recent) >= limit:
         sentences.append(
             f"the group stays on its owner: it failed over {counted(len(recent), 'time')} within "

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 
+from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Problem, warning
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
@@ -50,4 +52,17 @@ def check_warnings(spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
             problem=result.problem,
             steps=step_to_correct_check(spec),
         )
+    ]
+
+
+def stale_check_warnings(view: ClusterView, before: ResourceSpec, after: ResourceSpec) -> list[Problem]:
+    """Return a warning for each health check of the cluster that names a text which this change replaces."""
+    specs = (after if known.record.id == after.id else known.record for known in view.resources.values())
+    old = {value for value in before.properties.values() if isinstance(value, str) and re.search(r"[./:]", value)}
+    return [
+        warning("health_check_names_old_value", where="properties", resource=spec.name, value=value)
+        for spec in specs
+        for value in sorted(old)
+        if value not in after.properties.values()
+        and re.search(rf"(?<![\w.]){re.escape(value)}(?![\w.])", spec.health_check)
     ]

@@ -99,10 +99,10 @@ def _why(
         sentences.append(f"{with_kind(owner)} has not reported the state of the resource yet")
     else:
         detail = f": {state.detail}" if state.detail else ""
-        sentences.append(f"on {with_kind(owner)}, the resource {state_words(state.state)}{detail}")
+        sentences.append(f"on {with_kind(owner)}, the resource {state_words(state.working_state)}{detail}")
     if state is not None and (words := check_words(resource, state)):
         sentences.append(f"the health check {resource.health_check} {words}")
-        remedies += [step_to_correct_check(resource)] if check_warnings(resource, state) else []
+        remedies += [step_to_correct_check(resource)] if state.awaits_check or check_warnings(resource, state) else []
     if state is not None and state.state == "unable_to_stop":
         remedies.append(
             f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds"

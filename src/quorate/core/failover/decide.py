@@ -81,7 +81,7 @@ def _decide_placed_group(
         return _fail_over(placement_state, group, now, why, decision_time)
     if fact is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), fact):
         return NO_CHANGE
-    if now.returns_to:
+    if now.returns_to or now.failed_starts:
         return finish_successful_move(now)
     if not wants_online(view.intent(group.id)) or _locked(view, group, fact) is not None:
         return NO_CHANGE
@@ -247,9 +247,13 @@ def _fail_over(
     if best is None:
         return DecisionResult(waits=(Reason(code="nowhere_to_go"), *against))
     stay = Reason(code="failed_there", node=now.owner, detail=now.incarnation)
+    fact = view.fact(now)
+    searches = why.code == "cannot_come_online_here" and fact is not None and fact.is_first_start
+    failed_starts = tuple(at for at in now.failed_starts if at in recent)
     made = replace(
         stop_assignment(now, best.node, "resource_failed", (why, best.reason), decision_time),
         failovers=(*recent, decision_time.wall_s),
+        failed_starts=(*failed_starts, decision_time.wall_s) if searches else failed_starts,
         clear_failures=intent.clear_failures,
         no_failback_to=(*(r for r in now.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),
     )

@@ -108,6 +108,7 @@ def run_assignment(
         cause=cause,
         reasons=reasons,
         failovers=now.failovers if asked == now.clear_failures else (),
+        failed_starts=now.failed_starts,
         clear_failures=asked,
         at_s=decision_time.wall_s,
         drained_from=now.drained_from,

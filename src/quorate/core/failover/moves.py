@@ -123,5 +123,9 @@ def return_after_failed_move(
 
 
 def finish_successful_move(now: Assignment) -> DecisionResult:
-    """Finish a successful move, so that later failures do not return the group to its former node."""
-    return assignment_result(replace(now, returns_to=0), now.owner)
+    """Finish a successful move, so that later failures do not return the group to its former node.
+
+    The search for a node that can start the group has interrupted no service, so it does not use up the failover limit.
+    """
+    failovers = tuple(at for at in now.failovers if at not in now.failed_starts)
+    return assignment_result(replace(now, returns_to=0, failovers=failovers, failed_starts=()), now.owner)

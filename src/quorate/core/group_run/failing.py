@@ -33,9 +33,10 @@ def end_failing(
     because of a failure inside them or a failed health check.
     """
     found: list[Command] = []
+    waits_for_network = any(runs[resource].flags.waits_for_network for resource in members)
     for resource, spec in members.items():
         run = runs[resource]
-        _note_maintenance(spec, run, now, on=resource in ignored_failures)
+        _suspend_check(spec, run, now, on=waits_for_network or resource in ignored_failures)
         if not wanted[resource] or not run.known or run.requested_state or run.state not in {"online", "starting"}:
             continue  # a resource that should go offline is stopped gracefully instead
         request = intent.fail.get(resource)
@@ -54,8 +55,8 @@ def end_failing(
     return found
 
 
-def _note_maintenance(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool) -> None:
-    """Let the health check count only after a try that began after the maintenance. The last result may be older."""
+def _suspend_check(spec: ResourceSpec, run: ResourceRun, now: float, *, on: bool) -> None:
+    """Ignore the health check while `on` is True, and until it had another try. The last result may be older."""
     if on and spec.health_check:
         run.check_counts_at = math.inf
     elif run.check_counts_at == math.inf:
@@ -65,7 +66,9 @@ def _note_maintenance(spec: ResourceSpec, run: ResourceRun, now: float, *, on: b
 def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
     """Let a resource fail if its health check has failed. A check that has never passed is probably wrong itself."""
     check = run.check
-    if check is None or check.state != "failed" or not run.check_is_proven or now < run.check_counts_at:
+    if check is None or check.state != "failed" or not run.check_is_proven:
+        return
+    if now < max(run.check_counts_at, run.check_is_current_at):
         return
     if check.has_passed or not spec.health_check_start_ms:
         times = f" {spec.health_check_failures} times in a row" if spec.health_check_failures > 1 else ""

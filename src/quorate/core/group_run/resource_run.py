@@ -53,13 +53,17 @@ class ResourceRun(MutableState):
     embedded_at: float | None = None
     """When the owner last ended the resource because something inside it had failed; None if never."""
     starting_digest: str = ""
-    """Digest of the specification with which this service process last brought the resource online."""
+    """Digest of the specification with which this node last brought the resource online."""
     proven_digests: tuple[str, ...] = ()
     digest: str = ""
     proven_checks: tuple[str, ...] = ()
     check_id: str = ""
     check_counts_at: float = 0.0
-    """A failed health check has no effect before this time. Infinite while the resource is in maintenance."""
+    """A failed health check has no effect before this time. Infinite while failures are expected."""
+    check_is_current_at: float = 0.0
+    """Before this time, the result of the health check may be older than the last change in the group."""
+    _passed_before_change: bool = False
+    _group_digest: str = ""
     _digest_of: ResourceSpec | None = None
     _was_online: bool = False
     """True if an older release reported the resource as online without recording digests.
@@ -117,10 +121,28 @@ class ResourceRun(MutableState):
             shown = self.digest  # the present owner keeps the digest, because the node that reported it may be evicted
         if shown and shown not in self.proven_digests:
             self.proven_digests = (shown, *self.proven_digests)[:DIGESTS_KEPT]
-        if self.check_id and not self.check_is_proven:
-            passes = self.check is not None and self.check.state == "passing"
-            if passes or self._check_proof in proven_anywhere:
-                self.proven_checks = (self._check_proof, *self.proven_checks)[:DIGESTS_KEPT]
+
+    def prove_check(self, spec: ResourceSpec, group_digest: str, proven_anywhere: frozenset[str], now: float) -> None:
+        """Record if the health check has passed while the resources of the group ran as `group_digest` says.
+
+        A check can ask any resource of its group, for example an address. So it must pass again if one has changed.
+        """
+        passes = self.check is not None and self.check.state == "passing"
+        if self._group_digest not in {"", group_digest}:
+            one_try_ms = spec.health_check_interval_ms + spec.health_check_timeout_ms
+            until_failed_ms = spec.health_check_failures * one_try_ms + spec.health_check_timeout_ms
+            self.check_is_current_at, self._passed_before_change = now + until_failed_ms / 1000, passes
+        self._group_digest = group_digest
+        if self.check is None or (passes and not self._passed_before_change):
+            self.check_is_current_at = 0.0
+        has_passed = (passes and now >= self.check_is_current_at) or self._check_proof in proven_anywhere
+        if has_passed and not self.check_is_proven:
+            self.proven_checks = (self._check_proof, *self.proven_checks)[:DIGESTS_KEPT]
+
+    @property
+    def runs_with(self) -> str:
+        """The digest of the specification with which the resource runs, or would start."""
+        return self.digest if self.known and self.state in STOPPED_STATES else self.starting_digest or self.digest
 
     @property
     def check(self) -> CheckResult | None:
@@ -135,9 +157,7 @@ class ResourceRun(MutableState):
 
     @property
     def _check_proof(self) -> str:
-        """Names the check together with the properties with which the resource runs, because they include its port."""
-        runs_with = self.digest if self.state in STOPPED_STATES else self.starting_digest or self.digest
-        return f"{self.check_id}-{runs_with}"
+        return f"{self.check_id}-{self._group_digest}"
 
     @property
     def on_probation(self) -> bool:
@@ -190,7 +210,7 @@ class ResourceRun(MutableState):
         self.failures, self.last_failure = known.failures, known.last_failure
         self.changed_at_s, self.failed_at_s = known.changed_at_s, known.failed_at_s
         self.last_fail_request, self.proven_digests = known.fail_request, known.proven_digests
-        self.proven_checks = known.proven_checks
+        self.proven_checks, self.starting_digest = known.proven_checks, known.started_with
         self._was_online = known.state == "online" and not known.proven_digests
         self.start_ms, self.stop_ms = known.start_ms, known.stop_ms
 
@@ -221,6 +241,7 @@ class ResourceRun(MutableState):
             fail_request=self.last_fail_request,
             flags=self.flags if self.check_id else replace(self.flags, check=None),
             proven_digests=self.proven_digests,
+            started_with="" if self.known and self.state in STOPPED_STATES else self.starting_digest,
             proven_checks=self.proven_checks,
             check_is_proven=self.check_is_proven,
             start_ms=self.start_ms,

@@ -19,6 +19,7 @@ from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import replace
+from quorate.model.resources.probation import group_digest_of
 from quorate.model.resources.workload import (
     CHANGING_STATES,
     FAILED_STATES,
@@ -153,6 +154,7 @@ class GroupRun:
         self._apply_assignment(assignment, members, intent, unknown)
         for resource, spec in members.items():
             self.resources[resource].take_spec(spec, proven_anywhere.get(resource, frozenset()))
+        self._prove_checks(now, members, intent, proven_anywhere)
         stopping = assignment.phase != "run"
         wanted = {r: not stopping and should_be_online(spec, intent) for r, spec in members.items()}
         due = self._apply_policy(now, members, wanted, paused=paused)
@@ -162,7 +164,8 @@ class GroupRun:
         self._note_first_start(members, wanted)
         ignored_failures = frozenset(members) if in_maintenance else maintained
         commands = end_failing(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
-        due += [run.check_counts_at for run in self.resources.values() if now < run.check_counts_at < math.inf]
+        for run in self.resources.values():
+            due += [at for at in (run.check_counts_at, run.check_is_current_at) if now < at < math.inf]
         for resource, spec in members.items():
             run = self.resources[resource]
             if run.known and run.state == "unable_to_stop":
@@ -200,6 +203,7 @@ class GroupRun:
             resources={r: run.fact(now, wall_s) for r, run in sorted(self.resources.items())},
             stopped=stopping and self.is_stopped(),
             gives_up=None if stopping or in_maintenance else why_leave,
+            is_first_start=why_leave is not None and self._is_first_start,
             clear_failures=intent.clear_failures,
         )
         return tuple(commands), fact, min(due, default=None)
@@ -213,6 +217,19 @@ class GroupRun:
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")
         return spec
+
+    def _prove_checks(
+        self,
+        now: float,
+        members: Mapping[str, ResourceSpec],
+        intent: GroupIntent,
+        proven_anywhere: Mapping[str, frozenset[str]],
+    ) -> None:
+        if checked := [spec for spec in members.values() if spec.health_check]:
+            wanted = (r for r, spec in members.items() if should_be_online(spec, intent))
+            digest = group_digest_of({r: self.resources[r].runs_with for r in wanted})
+            for spec in checked:
+                self.resources[spec.id].prove_check(spec, digest, proven_anywhere.get(spec.id, frozenset()), now)
 
     def _note_times(self, commands: Iterable[Command], now: float) -> None:
         """Remember when the hosts got these commands, to measure how long a start or a graceful stop takes."""

@@ -131,7 +131,9 @@ PROBLEMS: Final[Messages] = {
         "resource needs. The resource is created anyway, because something can be missing on purpose: for example, a "
         "program on a disk that moves with the group.",
         remedy="correct the property, install what is missing, or name the other nodes with --possible-owner. If the "
-        "resource cannot run on any node, neither can its group: then correct the resource, or quorate resource delete",
+        "resource cannot run on any node, neither can its group: then correct the resource, or quorate resource "
+        "delete. If it is one of several alternatives, such as one address for each subnet, keep it as it is, and give "
+        "--possible-owner only to the resource that depends on them",
     ),
     "node_check_late": Message(
         "{node!n} did not find out in time if it could run a resource of the type {type}",

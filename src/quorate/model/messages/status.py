@@ -104,6 +104,11 @@ PROBLEMS: Final[Messages] = {
         "The resource may also be still starting.",
         remedy="{steps:if the resource works, correct the check: quorate resource set RESOURCE --health-check CHECK}",
     ),
+    "health_check_names_old_value": Message(
+        "the health check of resource {resource} still names {value}",
+        cause="The check may fail as soon as the change has taken effect.",
+        remedy="then change the check, too: quorate resource set {resource!q} --health-check CHECK",
+    ),
     "resource_restarts": Message(
         "resource {resource} was restarted {times} on {node!n}. It last failed at {at}: {detail}",
         cause="The resource works at present, but has failed repeatedly within `restart_period_ms`.",

@@ -8,6 +8,7 @@ resource was online. A health check has a probation of its own (decision 0214).
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import Value, encode
@@ -40,6 +41,11 @@ def check_id_of(spec: ResourceSpec) -> str:
     """Return the digest of the settings that decide if the resource's health check can pass; empty without a check."""
     settings = (spec.health_check, spec.health_check_user, str(spec.health_check_timeout_ms))
     return _digest("\0".join(settings).encode()) if spec.health_check else ""
+
+
+def group_digest_of(digests: Mapping[str, str]) -> str:
+    """Return one digest for several resources, which are given by their ids and digests."""
+    return _digest(encode(sorted(digests.items())))
 
 
 def _digest(content: bytes) -> str:

@@ -252,6 +252,8 @@ class Assignment(Value, frozen=True, kw_only=True):
     failovers: tuple[float, ...] = ()
     """The failovers that count against the threshold, as the coordinator's wall times in seconds (behaviours 03
     §8.4)."""
+    failed_starts: tuple[float, ...] = ()
+    """The failovers that only searched for a node that can start the group. They count until the group works."""
     clear_failures: int = 0
     at_s: float = 0.0
     """The coordinator's wall time, in seconds. This time is used for delays and shown to people, but never used for
@@ -293,6 +295,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """True if the resource is in maintenance, so that its failed health checks are ignored."""
     check: CheckResult | None = None
     """The result of the additional health check; None without a check, and before its first try has ended."""
+    waits_for_network: bool = False
+    """True while an address of the resource is missing, and is expected back (decision 0217)."""
 
 
 NO_FLAGS: Final = ResourceFlags()
@@ -327,8 +331,10 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     proven_digests: tuple[str, ...] = ()
     """Digests of the type and private properties with which the resource was online on any node, the newest first
     (`model.resources.probation`)."""
+    started_with: str = ""
+    """The digest with which the resource was started; empty if it does not run."""
     proven_checks: tuple[str, ...] = ()
-    """The health checks that have passed on any node, each with the digest of the resource, the newest first."""
+    """The health checks that have passed on any node, each with the digest of the group, the newest first."""
     check_is_proven: bool = False
     """True if the present health check is among `proven_checks`, so that its failure is a failure of the resource."""
     start_ms: int = 0
@@ -347,6 +353,11 @@ class ResourceFact(Value, frozen=True, kw_only=True):
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
 
+    @property
+    def working_state(self) -> ResourceState:
+        """The state for people: a resource that awaits its health check is still starting."""
+        return "starting" if self.awaits_check else self.state
+
 
 class GroupFact(Value, frozen=True, kw_only=True):
     """The owner's report about one group. It is valid for one assignment and one incarnation."""
@@ -360,6 +371,8 @@ class GroupFact(Value, frozen=True, kw_only=True):
     again with this assignment."""
     gives_up: Reason | None = None
     """The reason why the owner cannot keep the group. The coordinator should then move it to another node."""
+    is_first_start: bool = False
+    """True if the owner gives up a group that has not worked since it was brought online."""
     intent: int = 0
     """The revision of the group's intent that the owner has applied. The report says nothing about later requests."""
     clear_failures: int = 0

@@ -287,6 +287,7 @@ def flags_of(state: channel.State) -> ResourceFlags:
         found=state.found,
         maintained=state.maintained,
         check=state.check,
+        waits_for_network=state.waits_for_network,
     )
 
 
