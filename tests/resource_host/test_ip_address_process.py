@@ -14,7 +14,7 @@ from quorate.adapters.netlink import InterfaceAddress, RouteSocket
 from quorate.adapters.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
 from quorate.wire.holdings import AddressHolding
-from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, ReportedState, State
+from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, Prepare, ReportedState, State
 
 __all__ = ["cable"]
 
@@ -63,6 +63,29 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
     finally:
         guard.close()
         other.close()
+
+
+@pytest.mark.root
+def test_answer_of_another_interface_of_the_owner_is_no_conflict(
+    cable: tuple[Namespace, Namespace], tmp_path: Path
+) -> None:
+    """Linux answers for its addresses on all interfaces, and two of them can be on one switch."""
+    owner, _ = cable
+    for command in ("link add n0 up type veth peer n1", "link set n1 up", "address add 198.51.100.1/24 dev n0"):
+        run("ip", "-n", owner.name, *command.split())
+    SentinelEnd(tmp_path / "h.sock")
+    arguments = ("--holdings", str(tmp_path / "h.sock"))
+    with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
+        service = host.connect()
+        spec = Open("r", "ip_address", "address", {"address": "198.51.100.7", "probe_limit_ms": 600})
+        service.send(spec, Prepare("r"))
+        time.sleep(0.2)  # the start interrupts the early probe, so the address is probed again when it is online
+        service.send(Online("r", 1))
+        service.state(ReportedState.ONLINE)
+        time.sleep(0.6)
+        service.send(Control(1, "r", "announce"))
+        service.answer(1)
+        assert not [one for one in service.seen if isinstance(one, State) and "in use" in one.detail]
 
 
 def has_waited(service: ServiceEnd) -> bool:

@@ -20,7 +20,7 @@ import socket
 import struct
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from types import ModuleType
 from typing import Final
@@ -56,14 +56,17 @@ class Neighbours:
         self._ignores_probes = ignores_probes
         self._sockets: dict[tuple[str, ModuleType], _PacketSocket] = {}
 
-    async def probe(self, interface_name: str, address: str, limit_ms: int) -> str | None:
+    async def probe(
+        self, interface_name: str, address: str, limit_ms: int, ignored: Collection[str] = ()
+    ) -> str | None:
         """Return the hardware address of the machine that uses the address, or None if no machine answers.
 
         The function returns as soon as a machine answers, or at the latest after the limit. For an interface without
-        hardware addresses, it returns None at once. Raises OSError (rights, no such interface).
+        hardware addresses, it returns None at once. Answers from the hardware addresses `ignored` do not count.
+        Raises OSError (rights, no such interface).
         """
         loop = asyncio.get_running_loop()
-        with self._socket(interface_name, address) as packets, packets.claim_of(address) as claim:
+        with self._socket(interface_name, address) as packets, packets.claim_of(address, ignored) as claim:
             question = packets.protocol.probe(packets.hardware, address)
             end_s = loop.time() + limit_ms / 1000
             for number in range(1, PROBE_COUNT + 1) if packets.has_neighbours else ():
@@ -143,8 +146,8 @@ class _PacketSocket:
         self._interface_name, self._ignores_probes = interface_name, ignores_probes
         self.protocol = protocol
         self.users = 0
-        self._claims: defaultdict[str, set[asyncio.Future[bytes]]] = defaultdict(set)
-        """For each address that is being probed: the futures that get the hardware address of its user."""
+        self._claims: defaultdict[str, dict[asyncio.Future[bytes], Collection[str]]] = defaultdict(dict)
+        """For each probed address: the futures that get the hardware address of its user, and whom they ignore."""
         asyncio.get_running_loop().add_reader(self._socket, self._read)
 
     @property
@@ -162,15 +165,15 @@ class _PacketSocket:
         self._socket.send(packet)
 
     @contextmanager
-    def claim_of(self, address: str) -> Iterator[asyncio.Future[bytes]]:
+    def claim_of(self, address: str, ignored: Collection[str]) -> Iterator[asyncio.Future[bytes]]:
         """Return a future that gets the hardware address of the next machine that claims the address."""
         claim: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         address = address_text(address_bytes(address))
-        self._claims[address].add(claim)
+        self._claims[address][claim] = ignored
         try:
             yield claim
         finally:
-            self._claims[address].discard(claim)
+            del self._claims[address][claim]
             if not self._claims[address]:
                 del self._claims[address]
 
@@ -191,8 +194,8 @@ class _PacketSocket:
             if claimed is None or claimed[1] == self.hardware:
                 continue
             if not self._ignores_probes or not frame.startswith(self.protocol.probe(claimed[1], claimed[0])):
-                for claim in self._claims.get(claimed[0], ()):
-                    if not claim.done():
+                for claim, ignored in self._claims.get(claimed[0], {}).items():
+                    if not claim.done() and claimed[1].hex(":") not in ignored:
                         claim.set_result(claimed[1])
 
 

@@ -101,8 +101,11 @@ class HostedAddresses(Addresses):
 
     @override
     async def probe(self, address: ServiceAddress, limit_ms: int) -> str | None:
+        table = self._address_table
         try:
-            return await self._address_table.neighbours.probe(address.interface_name, address.address, limit_ms)
+            # Linux answers for an address on all its interfaces, and two of them can be on the same switch.
+            own = [link.hardware_address for link in table.links()] if table.holds(self._on_interface(address)) else []
+            return await table.neighbours.probe(address.interface_name, address.address, limit_ms, own)
         except OSError as problem:
             raise NoInterface(
                 f"network interface {address.interface_name} cannot check if the address is in use: {problem}"
