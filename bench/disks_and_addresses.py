@@ -28,6 +28,7 @@ from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.scenario import Scenario
+from quorate.lab.type_check.trial_cluster import TrialCluster
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.mounts import HostedMounts
 from quorate.wire.lease_page import boot_time_s
@@ -88,7 +89,9 @@ def disk_ms(kind: str, how: str) -> float:
     """Release a busy file system or cut it off. Return the time in milliseconds."""
     with tempfile.TemporaryDirectory() as folder, loop_device(Path(folder, "image"), kind) as device:
         point = str(Path(folder, "data"))
-        mounts = HostedMounts("bench", HoldingsClient("bench", None), lambda: True, lambda _: None)
+        mounts = HostedMounts(
+            "bench", HoldingsClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).answer
+        )
         asyncio.run(mounts.mount(device, point, kind, ""))
         with writer(point):
             began_s = boot_time_s()

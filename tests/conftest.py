@@ -64,6 +64,7 @@ TOGETHER = (
         "test_overload",
         "test_found_networks",
         "test_cluster_address",
+        "test_data_disks",
         "test_store_under_fire",
         "test_faulty_networks",
         "test_forced_quorum",

@@ -88,3 +88,12 @@ def test_silent_node_is_named_and_the_resource_is_created(lacking: TwoNodes, mon
     assert ask().silent == ("node2",)
     assert "node2 [nodes_not_checked]" in create(lacking, TYPE, *PROGRAM)
     assert "shop" in lacking.line.run("resource", "list")
+
+
+def test_command_line_warns_only_of_the_properties_that_are_changed(lacking: TwoNodes) -> None:
+    create(lacking, TYPE, *PROGRAM)
+    words = ("resource", "set", "shop", "--endpoint", f"https://127.0.0.1:{lacking.first.port}", "--set")
+    lacking.line.run(*words, "command_line=/opt/shop --fast")
+    assert "not on node2 [node_check_failed at properties.command_line" in lacking.line.printed[-1]
+    lacking.line.run(*words, "command_line=/opt/shop --fast", "--set", "user=nobody")
+    assert "node_check_failed" not in lacking.line.printed[-1]

@@ -79,6 +79,9 @@ REPLICATION = "replication/"
 GROUP_DATA = "group-data/"
 """The keys that the programs of a group have stored, by group. Nodes keep no copy of them."""
 
+DISK_CLAIMS = "disk-claims"
+"""The record of which resource uses which disk. Nodes keep no copy of it."""
+
 FENCING = "fencing/"
 """The results of fencing, by the number of the node that was to be switched off."""
 

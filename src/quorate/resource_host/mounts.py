@@ -17,20 +17,26 @@ import contextlib
 import os
 import signal
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from functools import partial
+from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters import file_systems
+from quorate.adapters import disk_ids, file_systems
+from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
 from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_inner_mounts
+from quorate.model.base import encode
 from quorate.resource_host.device_names import find_device
 from quorate.resource_host.holdings import HoldingsClient
+from quorate.resource_host.stored_values import refusal_words
 from quorate.sdk.facilities import HoldRefused
-from quorate.sdk.mounts import DeviceMissing, MountedElsewhere, MountFailed, Mounts
+from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed, Mounts
 from quorate.sdk.overriding import override
 from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding
+from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
 ANSWER_LIMIT_S: Final = 5.0
 """Seconds in which the server of a network file system must answer."""
@@ -42,7 +48,7 @@ RELEASE_LIMIT_S: Final = 5.0
 
 
 class HostedMounts(Mounts):
-    """Mounts the file systems of one resource."""
+    """Mounts the file systems of one resource. `ask` sends a request to the service."""
 
     def __init__(
         self,
@@ -50,7 +56,9 @@ class HostedMounts(Mounts):
         holdings: HoldingsClient,
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
+        ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
     ) -> None:
+        self._ask = ask
         self._resource_id = resource_id
         self._holdings = holdings
         self._lease_is_valid = lease_is_valid
@@ -62,6 +70,20 @@ class HostedMounts(Mounts):
     @override
     async def find(self, name: str) -> str:
         return await find_source(name)
+
+    @override
+    async def claim(self, devices: Sequence[str]) -> None:
+        disks = {}
+        for device in devices:
+            try:
+                disks[device] = await DiskWork(device, disk_ids.LIMIT_S).run(partial(disk_ids.read_tag, device, "UUID"))
+            except (OSError, DiskNotResponding) as problem:
+                raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
+        answer = await self._ask(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
+        if answer.status == HTTPStatus.LOCKED:
+            raise DiskTaken(refusal_words(answer))
+        if answer.status != DONE.status:
+            raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_words(answer)}")
 
     @override
     def fault(self, device: str, point: str) -> str:

@@ -214,10 +214,11 @@ class Runner:
         on_wait = instance.note_network_wait
         addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid, log_output, on_wait)
         units = HostedUnits(resource_id, self._holdings, lease_is_valid)
-        mounts = HostedMounts(resource_id, self._holdings, lease_is_valid, log_output)
+        ask = functools.partial(self._requests.ask, instance)
+        mounts = HostedMounts(resource_id, self._holdings, lease_is_valid, log_output, ask)
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
-        stored_values = HostedValues(functools.partial(self._requests.ask, instance))
+        stored_values = HostedValues(ask)
         return Facilities(processes, addresses, units, mounts, reservations, stored_values)
 
     def release_locks(self, instance: Instance) -> None:

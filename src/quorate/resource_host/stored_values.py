@@ -42,10 +42,14 @@ class HostedValues(StoredValues):
 
 
 def _raise_refusal(answer: ProgramAnswer) -> None:
-    if answer.status < HTTPStatus.MULTIPLE_CHOICES:
-        return
+    if answer.status >= HTTPStatus.MULTIPLE_CHOICES:
+        raise NotStored(refusal_words(answer))
+
+
+def refusal_words(answer: ProgramAnswer) -> str:
+    """Return why the service has refused a request."""
     try:
         problems = decode(answer.body, _Refusal, "answer").problems
     except Damaged:
         problems = ()
-    raise NotStored("; ".join(problem.what for problem in problems) or f"status {answer.status}")
+    return "; ".join(problem.what for problem in problems) or f"status {answer.status}"

@@ -23,7 +23,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
 from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
-from quorate.sdk.mounts import DeviceMissing, MountedElsewhere, MountFailed
+from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
 from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, MissingForNow, ResourceFailed, ResourceType
 
@@ -42,6 +42,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.FILE_SYSTEM_SOURCE,
             required=True,
+            exclusive=True,
             example="device=/dev/disk/by-id/wwn-0x5000c500a1b2c3d4",
             words="block device, by a name that is the same on every node: below /dev/disk/by-id, UUID=… or LABEL=…; "
             "or the source of a network file system: SERVER:/FOLDER or //SERVER/SHARE",
@@ -51,6 +52,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
             required=True,
+            holds_data=True,
             example="mount_point=/srv/data",
             words="folder where the file system is mounted; it is created if it is missing",
         ),
@@ -132,12 +134,13 @@ class FileSystem(ResourceType):
             )
         try:
             self._device = await self.context.mounts.find(settings.device)
+            await self.context.mounts.claim(() if on_server else (self._device,))
             if not on_server:
                 await reserve(self.context, self._device, settings.reservation)
             await self.context.mounts.mount(self._device, settings.mount_point, settings.file_system, settings.options)
         except DeviceMissing as problem:
             raise MissingForNow(str(problem)) from problem
-        except MountedElsewhere as problem:  # on another node, it would be mounted a second time
+        except (MountedElsewhere, DiskTaken) as problem:  # on another node, it would be mounted a second time
             raise CannotComeOnlineAnywhere(str(problem)) from problem
         except MountFailed as problem:
             raise ResourceFailed(str(problem)) from problem

@@ -20,8 +20,10 @@ from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeo
 from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
 from quorate.resources.single_calls import call_alone
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
+from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountFailed
 from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import (
+    CannotComeOnlineAnywhere,
     CannotComeOnlineHere,
     MissingForNow,
     ResourceFailed,
@@ -153,6 +155,7 @@ class LvmVolumeGroup(ResourceType):
         is_new = tag not in report.tags
         if is_new:
             self._check_first_use(settings, report)
+        await self._claim(report)
         self._group, self._disks = name, tuple(disk.pv_name for disk in report.pv)
         for disk in self._disks:
             await reserve(self.context, disk, settings.reservation)
@@ -170,6 +173,17 @@ class LvmVolumeGroup(ResourceType):
         if others := {volume.lv_name for volume in report.lv} - set(report.quiet):
             words = ", ".join(sorted(others))
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
+
+    async def _claim(self, report: _Report) -> None:
+        """Raise ResourceProblem unless the disks are free for this resource. LVM calls a missing disk `[unknown]`."""
+        try:
+            await self.context.mounts.claim([disk.pv_name for disk in report.pv if disk.pv_name.startswith("/")])
+        except DeviceMissing as problem:
+            raise MissingForNow(str(problem)) from problem
+        except DiskTaken as problem:
+            raise CannotComeOnlineAnywhere(str(problem)) from problem
+        except MountFailed as problem:
+            raise ResourceFailed(str(problem)) from problem
 
     def _check_first_use(self, settings: Settings, report: _Report) -> None:
         """Raise ResourceProblem if the volume group may be in use without the cluster."""

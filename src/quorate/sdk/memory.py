@@ -9,7 +9,7 @@ address.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from quorate.model.resources.properties import PropertyValue
@@ -306,6 +306,10 @@ class MemoryMounts(Mounts):
     @override
     async def find(self, name: str) -> str:
         return name
+
+    @override
+    async def claim(self, devices: Sequence[str]) -> None:
+        """Return at once, because no other resource exists in memory."""
 
     @override
     def fault(self, device: str, point: str) -> str:

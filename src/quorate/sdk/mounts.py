@@ -9,6 +9,7 @@ resource host, when the lease of the node ends.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Protocol
 
 from quorate.sdk.facilities import FacilityError
@@ -20,6 +21,10 @@ class MountFailed(FacilityError):
 
 class MountedElsewhere(MountFailed):
     """Raised if somebody else has mounted the device on this node. That mount is left as it is."""
+
+
+class DiskTaken(MountFailed):
+    """Raised if a disk belongs to another resource, or is the quorum disk."""
 
 
 class DeviceMissing(FacilityError):
@@ -34,6 +39,14 @@ class Mounts(Protocol):
 
         Keep the result until the file system is released, because a name can lead to another disk later. Raise
         DeviceMissing.
+        """
+        ...
+
+    async def claim(self, devices: Sequence[str]) -> None:
+        """Record in the cluster that these are all block devices of this resource. Call it before you write to them.
+
+        A disk is known by its UUID. The claim lasts until the next call, or until the resource is deleted. Raise
+        DiskTaken, MountFailed or DeviceMissing.
         """
         ...
 

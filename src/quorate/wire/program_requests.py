@@ -40,6 +40,12 @@ class ProgramAnswer(msgspec.Struct, frozen=True, kw_only=True):
     version: str = ""
 
 
+DISKS = "/v1/disks"
+"""The path with which a resource host claims disks, with the UUID of each device as JSON. Programs cannot use it.
+
+The status 423 says that another resource or the quorum has a disk.
+"""
+
 DONE = ProgramAnswer(status=204)
 """The answer to a request that has succeeded and returns nothing."""
 

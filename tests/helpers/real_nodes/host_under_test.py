@@ -32,10 +32,13 @@ from quorate.wire.host_channel import (
     Open,
     Report,
     ReportedState,
+    RequestAnswer,
+    RequestToCluster,
     State,
     encode,
     report_decoder,
 )
+from quorate.wire.program_requests import DISKS, DONE
 
 WAIT_S = 10.0
 
@@ -106,6 +109,8 @@ class ServiceEnd:
             while self._pending:
                 report = self._pending.pop(0)
                 self.seen.append(report)
+                if isinstance(report, RequestToCluster) and report.request.path == DISKS:
+                    self.send(RequestAnswer(report.request_id, DONE))  # no other resource has a disk
                 if wanted(report):
                     return report
             self._socket.settimeout(max(deadline_s - time.monotonic(), 0.001))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -11,14 +12,16 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
+from quorate.control.cluster.quorum import set_quorum
 from quorate.control.groups import group as groups
 from quorate.core.cluster_view import ClusterView
 from quorate.core.program_locks import MAX_LOCKS, ProgramLocks
 from quorate.model import keys
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.ports.store_memory import Call, Fault
+from quorate.schema.quorum import QuorumRequest
 from quorate.wire.host_channel import RequestToCluster
-from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
+from quorate.wire.program_requests import DISKS, ProgramAnswer, ProgramRequest
 
 
 class Node:
@@ -142,3 +145,31 @@ async def test_lock_is_given_only_when_all_hosts_have_reported_theirs(world: Nod
     assert status(await node.ask("DELETE", "/v1/locks")) == 204, "the end of a program is older than the assignment"
     node.token = 2
     assert status(await node.ask("PUT", "/v1/locks/jobs", name="jobs")) == 204
+
+
+async def claim(node: Node, name: str, uuid: str, device: str = "/dev/sdb") -> int:
+    return status(await node.ask("PUT", DISKS, json.dumps({device: uuid}).encode(), name=name))
+
+
+async def test_disk_belongs_to_one_resource_until_it_claims_another_or_is_deleted(world: NodeInMemory) -> None:
+    await make_group(world, "other")
+    await make_resource(world, "data", "other")
+    await world.assign("other", 2)
+    first, second = Node(world, 1, 1), Node(world, 2, 1)
+    assert sorted(await asyncio.gather(claim(first, "site", "a"), claim(second, "data", "a"))) == [204, 423]
+    assert [await claim(first, "site", "b"), await claim(second, "data", "b", "/dev/sdc")] == [204, 423]
+    assert await claim(second, "data", "a") == 204
+    await world.assign("web", 2, number=2)
+    moved = Node(world, 2, 2)
+    assert [await claim(moved, "site", "b"), await claim(moved, "site", "a")] == [204, 423]
+    await run(world, lambda v, o: groups.delete_group(v, "other", o, with_resources=True))
+    assert await claim(moved, "site", "a") == 204
+
+
+async def test_quorum_disk_cannot_be_claimed_under_another_name(world: NodeInMemory, tmp_path: Path) -> None:
+    (tmp_path / "quorum").symlink_to("/dev/null")
+    request = QuorumRequest(model="node_and_disk_majority", device=str(tmp_path / "quorum"))
+    await run(world, lambda v, o: set_quorum(v, request, (), o))
+    node = Node(world, 1, 1)
+    node.context.replica_updated_at = 1.0
+    assert [await claim(node, "site", "a", device) for device in ("/dev/null", "/dev/zero")] == [423, 204]

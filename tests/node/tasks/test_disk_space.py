@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
+import threading
 from collections.abc import Iterator
-from pathlib import Path
+from pathlib import Path, PosixPath
 
 import pytest
+from in_memory.task_context import GivenContext
 
 from quorate.model.quorum.store_member import FullDisk
-from quorate.node.tasks.disk_space import full_disks
+from quorate.model.resources.workload import ResourceSpec
+from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.tasks.disk_space import ENOUGH_DATA_BYTES, DiskSpaceTask, data_folders, full_disks
+from quorate.sdk.overriding import override
 
 pytestmark = pytest.mark.root
 
@@ -39,3 +45,42 @@ def test_disk_without_free_inodes_is_full(disk: Path) -> None:
     for number in range(94):
         (disk / str(number)).touch()
     assert full_disks((disk,)) == (FullDisk(folder=str(disk), percent=95, of_inodes=True),)
+
+
+def test_folders_of_databases_and_of_disks_are_watched_but_not_those_of_servers() -> None:
+    specs = [
+        ResourceSpec(id="1", name="db", type="postgresql", group="g", properties={"data_folder": "/db"}),
+        ResourceSpec(id="2", name="cache", type="redis", group="g"),
+        *(
+            ResourceSpec(
+                id=name,
+                name=name,
+                type="file_system",
+                group="g",
+                properties={"device": device, "mount_point": f"/{name}"},
+            )
+            for name, device in (("disk", "LABEL=a"), ("nfs", "server:/a"))
+        ),
+    ]
+    found = data_folders(specs, InstalledTypes())
+    assert found == {Path("/db"): "db", Path("/var/lib/redis/quorate"): "cache", Path("/disk"): "disk"}
+
+
+async def test_disk_that_hangs_gets_one_question_and_hides_no_other_disk(disk: Path) -> None:
+    answers, questions = threading.Event(), list[bool]()
+
+    class Hanging(PosixPath):
+        @override
+        def stat(self, *, follow_symlinks: bool = True) -> os.stat_result:
+            questions.append(follow_symlinks)
+            answers.wait()
+            raise TimeoutError
+
+    (disk / "filler").write_bytes(bytes(95 * PERCENT_BYTES))
+    task = DiskSpaceTask(GivenContext(), InstalledTypes)
+    try:
+        found = [await task._look((one,), "db", ENOUGH_DATA_BYTES) for one in (Hanging("/a"), Hanging("/a"), disk)]
+    finally:
+        answers.set()
+    assert found == [[], [], [FullDisk(folder=str(disk), percent=95, resource="db")]]
+    assert len(questions) == 1

@@ -11,15 +11,14 @@ import contextlib
 import ctypes
 import errno
 import os
-import subprocess
 from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems
+from quorate.adapters.disk_ids import read_tag
 from quorate.model.problems import Problem, error
 
 PROGRESS_FILE: Final = "quorate-progress"
-BLKID: Final = "/sbin/blkid"
 
 _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 _FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # the numbers of these system calls on x86, ARM, POWER, s390 and RISC-V
@@ -96,12 +95,7 @@ class DiskFileSystem:
 
     def _kind(self) -> str:
         """Return the type of the file system that the device has now, or "" if it has none."""
-        file_systems.drop_cache(self._device)
-        words = (BLKID, "--probe", "--match-tag", "TYPE", "--output", "value", self._device)
-        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-        if done.returncode and done.stderr:
-            raise OSError(done.stderr.strip())
-        return done.stdout.strip()
+        return read_tag(self._device, "TYPE")
 
     def _mount_points(self) -> str:
         return ", ".join(str(mount.point) for mount in file_systems.mounts_of(file_systems.real_path(self._device)))

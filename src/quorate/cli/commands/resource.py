@@ -31,7 +31,8 @@ from quorate.model.base import replace
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
-    from quorate.schema.resources import NewResource
+    from quorate.schema.can_run import CanRunRequest
+    from quorate.schema.changes import ChangeResponse
 
 NODES_LIMIT_S: Final = 4.0
 """Seconds until the resource is created without the answers of the nodes. The cluster waits less long for them."""
@@ -112,6 +113,7 @@ def create(
       quorate resource create site --group web --type generic_application \
         --set command_line=/usr/local/bin/site --set user=www-data
     """
+    from quorate.schema.can_run import question_about
     from quorate.schema.resources import NewResource
 
     private, shared = resource_properties(properties, secrets, common, finder_of_type(type_name))
@@ -125,27 +127,29 @@ def create(
         possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
         starts_after=tuple(entry for names in after for entry in split_names(names)),
     )
-    found = _node_warnings(session, request)
+    found = _node_warnings(session, question_about(request))
     changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
+    session.finish(_with_findings(changed, found), "created")
+
+
+def _with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
     # The nodes have said more than the warning that only one of them lacks something.
     told = {("type_misses_something", one.where) for one in found}
     others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
-    session.finish(replace(changed, warnings=(*found, *others)), "created")
+    return replace(changed, warnings=(*found, *others))
 
 
-def _node_warnings(session: Session, new: NewResource) -> tuple[Problem, ...]:
-    """Ask the nodes if they could run a new resource. Return what they lack.
+def _node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, ...]:
+    """Ask the nodes if they could run a resource. Return what they lack.
 
-    Errors have no effect here: if the request is wrong, the cluster refuses to create the resource, and says why.
+    Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why.
     """
     from quorate.client.errors import NotNow, OutcomeUnknown
     from quorate.model.problems import Refused, warning
-    from quorate.schema.can_run import CanRunAnswer, question_about
+    from quorate.schema.can_run import CanRunAnswer
 
     try:
-        answer = session.cluster.ask(
-            CanRunAnswer, "POST", "can-run", body=question_about(new), answer_limit_s=NODES_LIMIT_S
-        )
+        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
     except (Refused, NotNow, OutcomeUnknown):
         return ()
     found = [
@@ -222,13 +226,15 @@ def set_properties(
     Example:
       quorate resource set site --restart-threshold 5 --possible-owner node1,node2
     """
+    from quorate.schema.can_run import CanRunRequest
     from quorate.schema.objects import ResourceView
     from quorate.schema.resources import ResourceChange
 
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
     present = session.fetch(ResourceView, "resources", name)
-    private, shared = resource_properties(properties, secrets, common, finder_of_type(present.type))
+    find = finder_of_type(present.type)
+    private, shared = resource_properties(properties, secrets, common, find)
     request = ResourceChange(
         properties=private,
         common=shared,
@@ -236,7 +242,17 @@ def set_properties(
         possible_owners=None if not owners else () if named == ("any",) else named,
         starts_after=None if not after else () if order == ("nothing",) else order,
     )
-    session.finish(session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent), "changed")
+    given = {known.name if (known := find(key)) else key: value for key, value in private.items()}
+    found: tuple[Problem, ...] = ()
+    if places := {f"properties.{key}" for key, value in given.items() if value != present.properties.get(key)}:
+        asked = present.possible_owners if request.possible_owners is None else request.possible_owners
+        question = CanRunRequest(
+            type=present.type, name=present.name, properties=present.properties | given, possible_owners=asked
+        )
+        # The other values can be in use by the resource itself, as its address is.
+        found = tuple(one for one in _node_warnings(session, question) if one.where in places or not one.where)
+    changed = session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent)
+    session.finish(_with_findings(changed, found), "changed")
 
 
 @resource.command()

@@ -11,6 +11,7 @@ import posixpath
 from typing import Final, get_args
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.disk_users import disk_user_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import unknown_input
 from quorate.core.cluster_view import ClusterView
@@ -42,6 +43,8 @@ def set_quorum(
         raise Refused(problems)
     kind, path = requested_storage(request)
     problems += _storage_problems(request, former, model, kind, path)
+    if kind == "block_device" and not storage_problems:
+        problems += disk_user_problems(view, change_context.types, path, "storage")
     lower = former.lower_priority_node
     if request.lower_priority_node is not None:
         node = (

@@ -12,6 +12,7 @@ from ipaddress import ip_address
 from typing import Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.disk_users import new_disk_problems
 from quorate.control.execution.group_state import assignment_of, resource_fact
 from quorate.control.execution.lookup import find_group, find_nodes, find_resource, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, type_problem
@@ -131,7 +132,7 @@ def create_resource(
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
     spec = with_type_requirements(replace(plain, **{**defaults, **values}), manifest)
     spec = with_secrets(spec, _set(secret_values(manifest, request.properties)), change_context)
-    if in_use := _node_address_problems(view, manifest, spec):
+    if in_use := _node_address_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_warnings(view, manifest, spec)
     name_key = keys.name("resource", spec.name)
@@ -197,7 +198,8 @@ def change_resource(
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     if manifest is not None:
-        if properties != spec.properties and (in_use := _node_address_problems(view, manifest, changed)):
+        in_use = _node_address_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
+        if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
         problems += _shared_value_warnings(view, manifest, changed)
     if manifest is not None and resource_fact(view, spec).state == "online":
@@ -225,6 +227,8 @@ def _node_address_problems(view: ClusterView, manifest: Manifest, spec: Resource
 
 def _shared_value_warnings(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     """Return a warning for each value that another resource has, although only one resource should have it."""
+    if manifest.resource_class is ResourceClass.STORAGE:
+        return []  # the same disk is refused
     exclusive = {one.name for one in manifest.properties if one.exclusive}
     return [
         warning("value_in_use", where=f"properties.{name}", resource=other.record.name, property=name, value=value)

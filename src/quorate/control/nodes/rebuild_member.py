@@ -114,15 +114,29 @@ def member_problems(view: ClusterView) -> list[Problem]:
             found.append(warning("store_disk_slow", where=where, node=name, ms=fact.slow_ms))
         for disk in fact.full_disks if fact is not None else ():
             what, option = ("inodes", "-i") if disk.of_inodes else ("space", "-h")
-            found.append(
-                warning(
-                    "disk_nearly_full",
-                    where=f"{where}.{disk.folder}",
-                    node=name,
-                    folder=disk.folder,
-                    percent=disk.percent,
-                    what=what,
-                    option=option,
+            if disk.resource:
+                found.append(
+                    warning(
+                        "data_disk_nearly_full",
+                        where=f"{where}.{disk.folder}",
+                        node=name,
+                        folder=disk.folder,
+                        percent=disk.percent,
+                        what=what,
+                        option=option,
+                        resource=disk.resource,
+                    )
                 )
-            )
+            else:
+                found.append(
+                    warning(
+                        "disk_nearly_full",
+                        where=f"{where}.{disk.folder}",
+                        node=name,
+                        folder=disk.folder,
+                        percent=disk.percent,
+                        what=what,
+                        option=option,
+                    )
+                )
     return found

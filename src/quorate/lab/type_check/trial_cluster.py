@@ -50,7 +50,7 @@ class TrialCluster:
                 await self.reports.wait_for_stop()
             case "PUT", "/v1/finished":
                 self.reports.finished()
-            case "PUT", "/v1/progress":
+            case "PUT", "/v1/progress" | "/v1/disks":
                 pass
             case "GET", path if path == KEYS:
                 names_of_keys = [place[0].removeprefix(f"{KEYS}/") for place in self._stored if KEYS in place[0]]

@@ -51,7 +51,9 @@ class LabContext(RecordingContext):
         self.address_table = AddressTable(None)
         self.addresses = HostedAddresses(self.resource_id, self.address_table, holdings, self._lease_is_valid, self.log)
         self.units = HostedUnits(self.resource_id, holdings, self._lease_is_valid)
-        self.mounts = HostedMounts(self.resource_id, holdings, self._lease_is_valid, self.lines.append)
+        self.mounts = HostedMounts(
+            self.resource_id, holdings, self._lease_is_valid, self.lines.append, self._cluster.answer
+        )
         self.stored_values = HostedValues(self._cluster.answer)
         self.reservations = HostedReservations(self.resource_id, self._lease_is_valid, self.lines.append)
 

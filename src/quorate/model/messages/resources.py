@@ -127,9 +127,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",
-        cause="Before a resource is created, its type checks on each possible owner if everything is there that the "
-        "resource needs. The resource is created anyway, because something can be missing on purpose: for example, a "
-        "program on a disk that moves with the group.",
+        cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "
+        "that it needs. The command is carried out anyway, because something can be missing on purpose: for example, "
+        "a program on a disk that moves with the group.",
         remedy="correct the property, install what is missing, or name the other nodes with --possible-owner. If the "
         "resource cannot run on any node, neither can its group: then correct the resource, or quorate resource "
         "delete. If it is one of several alternatives, such as one address for each subnet, keep it as it is, and give "

@@ -7,6 +7,22 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
+    "data_disk_nearly_full": Message(
+        "the disk of resource {resource} on {node!n} has used {percent} % of its {what}",
+        cause="With a full disk, the programs that keep their data there cannot write any more.",
+        remedy="delete files that you do not need, or enlarge the disk. To check on {node!n}: df {option} {folder}",
+    ),
+    "disk_of_quorum": Message(
+        "{disk} is the quorum disk",
+        cause="The quorum disk moves between the nodes by itself. A second mount would destroy its data.",
+        remedy="give the resource another disk",
+    ),
+    "disk_of_resource": Message(
+        "the disk {disk} belongs to resource {resource}",
+        cause="Two users of one disk could mount it on two nodes, and destroy its data. A disk belongs to a resource "
+        "that names it, or that has used a disk with this UUID at its last start.",
+        remedy="give another disk, or delete {resource} first",
+    ),
     "light_credentials_ambiguous": Message(
         "the table [azure] has both account_key and sas_token",
         cause="A node uses either the key of the account or a signature for the container.",

@@ -22,6 +22,8 @@ class FullDisk(Value, frozen=True, kw_only=True):
     percent: int
     of_inodes: bool = False
     """True if `percent` counts the inodes, and not the space."""
+    resource: str = ""
+    """The name of the resource whose data are in the folder. Empty for a folder of the node itself."""
 
 
 class MemberFact(Value, frozen=True, kw_only=True):

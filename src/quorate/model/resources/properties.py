@@ -100,7 +100,10 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """If true, the value is stored encrypted and never shown. The resource type reads it only with `Context.secret`."""
     exclusive: bool = False
     """If true, only one resource of this type should have a certain value, for example an address. For a second
-    resource with the same value, the cluster shows a warning."""
+    resource with the same value, the cluster shows a warning. In a type of the class STORAGE, the value names a disk,
+    and a second resource is refused."""
+    holds_data: bool = False
+    """If true, the value is a folder with the data of the resource. The cluster warns before its disk is full."""
     reserved_names: tuple[str, ...] = ()
     """Names that entries of the form NAME=value must not have, because the type sets them itself. Write them in lower
     case, and with _ instead of -."""

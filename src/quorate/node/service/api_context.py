@@ -29,6 +29,7 @@ from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.quorum.witness_check import witness_problems
 from quorate.node.service.node_checks import NodeChecks
 from quorate.node.service.support_data import SupportData
+from quorate.node.tasks.disk_claims import claim_problems
 from quorate.node.validation.facts import collect_facts, largest_packets, resolve
 from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender
@@ -133,7 +134,8 @@ class ApiContext:
             return await witness_problems(file_paths, path)
         if kind == "share" or kind == "s3" or kind == "azure":  # noqa: PLR1714 - so that the type is narrowed
             return await light_problems(file_paths, kind, path, self._context.identity.cluster_id)
-        return await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
+        claimed = await claim_problems(self.store, path) if kind == "block_device" else ()
+        return claimed or await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
 
     async def machine_facts(self) -> MachineFacts:
         """Return what this node knows about its machine. The speed of the disk comes from etcd's own counters."""

@@ -97,7 +97,7 @@ class BackgroundTasks:
         )
         decisions.wait_for_keys(known=False)
         self.ports = PortCheck(context)
-        self.disk_space = DiskSpaceTask(context)
+        self.disk_space = DiskSpaceTask(context, lambda: api.types)
         self.member_health = MemberHealthTask(
             context,
             self.member_age,

@@ -15,15 +15,16 @@ from typing import Final
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.group_data import name_problem
 from quorate.core.program_locks import MAX_LOCKS, ProgramLocks
-from quorate.model.base import Damaged
+from quorate.model.base import Damaged, decode
 from quorate.model.problems import error
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
+from quorate.node.tasks.disk_claims import claim_disks
 from quorate.node.tasks.group_keys import ATTRIBUTES, KEYS, GroupKeys
 from quorate.ports.store import StoreError, StoreUnavailable
 from quorate.wire.host_channel import RequestToCluster
-from quorate.wire.program_requests import DONE, ProgramAnswer, refusal
+from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 
 STATUS: Final = "/v1/pacemaker-status"
 LOCKS: Final = "/v1/locks"
@@ -86,6 +87,9 @@ class ProgramRequests:
                 answer = functools.partial(self._keys.answer_attribute, stands_by=stands_by)
             while True:
                 try:
+                    if message.request.path == DISKS:
+                        disks = decode(message.request.body, dict[str, str], "disks")
+                        return await claim_disks(self._context, message.resource_id, disks)
                     return await answer(message.resource_id, message.request, message.request_id)
                 except StoreUnavailable:
                     await asyncio.sleep(RETRY_S)

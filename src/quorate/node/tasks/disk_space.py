@@ -9,11 +9,17 @@ import asyncio
 import contextlib
 import math
 import os
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import Final
 
+from quorate.control.execution.group_state import resource_fact
+from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.files.disk_work import DiskNotResponding, DiskWork
+from quorate.files.mounts import is_network_source
+from quorate.model.base import replace
 from quorate.model.quorum.store_member import FullDisk
+from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 
 CHECK_INTERVAL_S: Final = 10.0
@@ -23,9 +29,14 @@ CLEAR_PERCENT: Final = 88
 ENOUGH_BYTES: Final = 5 << 30
 ENOUGH_INODES: Final = 100_000
 """With this much room, a large disk has no warning. A node never needs more."""
+ENOUGH_DATA_BYTES: Final = 50 << 30
+"""The same for the data of a resource, which can grow much faster."""
+ANSWER_LIMIT_S: Final = 2.0
 
 
-def full_disks(folders: Iterable[Path], warned: Collection[str] = ()) -> tuple[FullDisk, ...]:
+def full_disks(
+    folders: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = ENOUGH_BYTES
+) -> tuple[FullDisk, ...]:
     """Return the nearly full file systems of these folders, each with its first folder.
 
     `warned` are the folders of the last result. The percentages are those of df(1).
@@ -34,7 +45,7 @@ def full_disks(folders: Iterable[Path], warned: Collection[str] = ()) -> tuple[F
     for folder in folders:
         with contextlib.suppress(OSError):  # a node without a vote has no folder of the database
             device, disk = folder.stat().st_dev, os.statvfs(folder)
-            space = _percent(disk.f_blocks - disk.f_bfree, disk.f_bavail, ENOUGH_BYTES // disk.f_frsize)
+            space = _percent(disk.f_blocks - disk.f_bfree, disk.f_bavail, enough_bytes // (disk.f_frsize or 1))
             inodes = _percent(disk.f_files - disk.f_ffree, disk.f_favail, ENOUGH_INODES)
             if device not in seen and max(space, inodes) >= (CLEAR_PERCENT if str(folder) in warned else WARN_PERCENT):
                 found.append(FullDisk(folder=str(folder), percent=max(space, inodes), of_inodes=inodes > space))
@@ -47,17 +58,61 @@ def _percent(used: int, free: int, enough: int) -> int:
     return math.ceil(100 * used / (used + free)) if used and free < enough else 0
 
 
-class DiskSpaceTask:
-    """Watches the disks on which this node keeps its database, its state, its logs and its sockets."""
+def data_folders(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Path, str]:
+    """Return the folders in which resources keep their data, each with the name of its resource.
 
-    def __init__(self, context: NodeContext) -> None:
-        self._context = context
+    Network file systems are left out: a question that waits for the server would prevent their unmount.
+    """
+    found = {}
+    for spec in specs:
+        on_server = spec.type == "file_system" and is_network_source(str(spec.properties.get("device")))
+        manifest = None if on_server else types.find(spec.type)
+        for one in manifest.properties if manifest is not None else ():
+            if one.holds_data and (folder := spec.properties.get(one.name, one.default)):
+                found[Path(str(folder))] = spec.name
+    return found
+
+
+class DiskSpaceTask:
+    """Watches the disks with this node's database, state, logs and sockets, and those with the data of its resources.
+
+    `types` returns the resource types. It is called only if the node has resources.
+    """
+
+    def __init__(self, context: NodeContext, types: Callable[[], TypeCatalogue]) -> None:
+        self._context, self._types = context, types
+        self._work: dict[tuple[Path, ...], DiskWork] = {}
         self.full: tuple[FullDisk, ...] = ()
 
     async def run(self) -> None:
         """Look at the disks every `CHECK_INTERVAL_S`. Never returns."""
         paths = self._context.file_paths
         while True:
-            folders = (paths.state, paths.store, paths.log, paths.run)
-            self.full = await asyncio.to_thread(full_disks, folders, [disk.folder for disk in self.full])
+            found = await self._look((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
+            if specs := self._resources_here():
+                for folder, resource in (await asyncio.to_thread(data_folders, specs, self._types())).items():
+                    found += await self._look((folder,), resource, ENOUGH_DATA_BYTES)
+            self.full = tuple(found)
             await self._context.rest(CHECK_INTERVAL_S)
+
+    def _resources_here(self) -> list[ResourceSpec]:
+        """Return the resources that are online on this node, or have a replica here."""
+        view, node = self._context.view, self._context.node
+        owned = {group for group, known in view.assignments.items() if known.record.owner == node}
+        return [
+            spec
+            for spec in (known.record for _, known in sorted(view.resources.items()))
+            if node in view.replicas.get(spec.id, ())
+            or (spec.group in owned and resource_fact(view, spec).state == "online")
+        ]
+
+    async def _look(self, folders: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
+        """Return the full disks of some folders. A disk that hangs keeps its last result, and only one thread."""
+        before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in folders]
+        work = self._work.setdefault(folders, DiskWork(str(folders[0]), ANSWER_LIMIT_S))
+        try:
+            found = await work.run(lambda: full_disks(folders, [disk.folder for disk in before], enough_bytes))
+        except DiskNotResponding:
+            return before
+        del self._work[folders]
+        return [replace(disk, resource=resource) for disk in found]

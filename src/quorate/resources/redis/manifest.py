@@ -29,6 +29,7 @@ MANIFEST: Final = Manifest(
     properties=(
         PropertyDefinition(
             name="data_folder",
+            holds_data=True,
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             default="/var/lib/redis/quorate",

@@ -1,0 +1,47 @@
+"""Refuse the name of a disk that a resource or the quorum has already.
+
+Other names of the same disk are found only by a node that sees the disk (`node.tasks.disk_claims`).
+"""
+
+from __future__ import annotations
+
+from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.core.cluster_view import ClusterView
+from quorate.files.mounts import is_network_source
+from quorate.model.problems import Problem, error
+from quorate.model.resources.properties import PropertyForm
+from quorate.model.resources.resource_type import ResourceClass
+from quorate.model.resources.workload import ResourceSpec
+
+
+def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
+    """Return a problem for each disk that a resource gets with this specification, and that has a user already."""
+    present, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
+    for name, disk in _disks(types, spec).items():
+        if present is None or present.record.properties.get(name) != disk:
+            found += disk_user_problems(view, types, disk, f"properties.{name}")
+            if (quorum.kind, quorum.path) == ("block_device", disk):
+                found.append(error("disk_of_quorum", where=f"properties.{name}", disk=disk))
+    return found
+
+
+def disk_user_problems(view: ClusterView, types: TypeCatalogue, disk: str, where: str) -> list[Problem]:
+    """Return a problem for each resource that has a disk of this name."""
+    return [
+        error("disk_of_resource", where=where, disk=disk, resource=other.record.name)
+        for other in view.resources.values()
+        if disk in other.record.properties.values() and disk in _disks(types, other.record).values()
+    ]
+
+
+def _disks(types: TypeCatalogue, spec: ResourceSpec) -> dict[str, str]:
+    """Return the names of the disks of a resource, by property."""
+    manifest = types.find(spec.type)
+    if manifest is None or manifest.resource_class is not ResourceClass.STORAGE:
+        return {}
+    return {
+        one.name: value
+        for one in manifest.properties
+        if one.exclusive and isinstance(value := spec.properties.get(one.name), str)
+        if not (one.form is PropertyForm.FILE_SYSTEM_SOURCE and is_network_source(value))
+    }

@@ -1,0 +1,101 @@
+"""Record which resource uses which disk, so that no disk is mounted by two resources (decision 0219).
+
+A resource claims the UUIDs of its disks before each start. It keeps them until it claims others or is deleted, because
+a resource that is shown as offline may still write on a silent node. All claims are one record, so that only one of two
+resources that start at the same time gets a disk.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.adapters import disk_ids
+from quorate.files.disk_work import DiskNotResponding, DiskWork
+from quorate.model import keys
+from quorate.model.base import Value, decode, encode
+from quorate.model.problems import Problem, error
+from quorate.model.records import Absent, Guard, Put, Unchanged
+from quorate.model.resources.workload import ResourceSpec
+from quorate.node.context import NodeContext
+from quorate.node.tasks.checkpoint_store import owner_guards
+from quorate.ports.store import OutcomeUnknown, Store
+from quorate.wire.program_requests import DONE, ProgramAnswer, refusal
+
+STORE_LIMIT_S: Final = 5.0
+RETRY_S: Final = 0.05
+
+
+class DiskClaims(Value, frozen=True, kw_only=True):
+    """The id of the resource that uses each disk, by the UUID of the disk."""
+
+    users: dict[str, str] = {}
+
+
+async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, str]) -> ProgramAnswer:
+    """Replace the claims of a resource, or refuse. `disks` has the UUID of each device. Raises StoreError, Damaged."""
+    quorum = context.quorum_spec
+    for device in disks if quorum.kind == "block_device" else ():
+        if await asyncio.to_thread(_is_same_device, device, quorum.path):
+            return refusal(423, error("disk_of_quorum", disk=device))
+    wanted = dict.fromkeys(filter(None, disks.values()), resource)
+    while (guards := owner_guards(context.view, context.node, resource)) is not None:
+        users, unchanged = await _read(context.store)
+        if wanted == {uuid: user for uuid, user in users.items() if user == resource}:
+            return DONE
+        names = await _names(context.store, users)
+        others = {uuid: user for uuid, user in users.items() if user != resource and user in names}
+        for device, uuid in disks.items():
+            if uuid in others:
+                return refusal(423, _taken(device, names[others[uuid]]))
+        record = Put(keys.DISK_CLAIMS, encode(DiskClaims(users=others | wanted)))
+        try:
+            if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_LIMIT_S)).succeeded:
+                return DONE
+        except OutcomeUnknown:
+            continue  # the next read shows if the write was carried out
+        await asyncio.sleep(RETRY_S)
+    return refusal(409, error("assignment_over"))
+
+
+async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
+    """Return a problem if a resource has claimed a device that should become the quorum disk. Raises StoreError."""
+    try:
+        uuid = await DiskWork(device, STORE_LIMIT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
+    except (OSError, DiskNotResponding):
+        return ()  # the check of the storage refuses a disk that cannot be read
+    users, _ = await _read(store)
+    name = (await _names(store, users)).get(users.get(uuid, ""))
+    return (_taken(device, name),) if name else ()
+
+
+def _taken(device: str, resource: str) -> Problem:
+    return error("disk_of_resource", where="storage", disk=device, resource=resource)
+
+
+async def _read(store: Store) -> tuple[dict[str, str], Guard]:
+    """Return the claims, and the guard that they have not changed."""
+    key = keys.DISK_CLAIMS
+    item = (await store.read(keys=(key,), timeout_s=STORE_LIMIT_S)).get(key)
+    if item is None:
+        return {}, Absent(key)
+    return decode(item.value, DiskClaims, key).users, Unchanged(key, item.mod_revision)
+
+
+async def _names(store: Store, users: Mapping[str, str]) -> dict[str, str]:
+    """Return the names of the users that still exist, by id. This node's replica could lack a new resource."""
+    names = {}
+    for user in set(users.values()):
+        key = keys.SPEC_RESOURCE + user
+        if (item := (await store.read(keys=(key,), timeout_s=STORE_LIMIT_S)).get(key)) is not None:
+            names[user] = decode(item.value, ResourceSpec, key).name
+    return names
+
+
+def _is_same_device(one: str, other: str) -> bool:
+    try:
+        return os.stat(one).st_rdev == os.stat(other).st_rdev  # noqa: PTH116 - both are texts
+    except OSError:
+        return False

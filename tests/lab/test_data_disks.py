@@ -1,0 +1,58 @@
+"""Real nodes with a shared disk: only one resource can use it, and the status warns before it is full."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from real_nodes.made_labs import quorate, quorate_output, shown
+from real_nodes.under_watch import Cluster, until
+
+from quorate.lab.shared_disks import SharedDisks, path
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd]
+
+LIMIT_S = 40.0
+DISK = path("one")
+
+
+@pytest.fixture(scope="module")
+def cluster(three_machines: Cluster) -> Iterator[Cluster]:
+    """Node 1 has mounted a disk that node 2 sees, too. Node 3 does not see it."""
+    disks = SharedDisks(three_machines.lab, ("one",))
+    for number in (1, 2):
+        disks.attach(number)
+    make(three_machines, "first", DISK, "node1")
+    quorate_output(three_machines.lab, 3, "group", "online", "first", "--wait")
+    yield three_machines
+    for group in ("first", "second"):
+        quorate(three_machines.lab, 3, "group", "destroy", group, "--yes")
+    for number in (1, 2):
+        disks.detach(number)
+
+
+def make(cluster: Cluster, group: str, device: str, node: str) -> None:
+    quorate_output(cluster.lab, 3, "group", "create", group)
+    settings = ("--set", f"device={device}", "--set", f"mount_point=/run/{group}", "--possible-owner", node)
+    words = ("resource", "create", f"{group}-disk", "--group", group, "--type", "File System")
+    quorate_output(cluster.lab, 3, *words, *settings)
+
+
+def test_disk_is_not_used_a_second_time_under_another_name(cluster: Cluster) -> None:
+    other_name = cluster.execute("node2", "realpath", DISK).strip()
+    make(cluster, "second", other_name, "node2")
+    quorate(cluster.lab, 3, "group", "online", "second", "--wait")
+    assert "/run/second" not in cluster.execute("node2", "cat", "/proc/mounts")
+    assert "belongs to resource first-disk" in shown(cluster.lab, "resource", "show", "second-disk")["last_failure"]
+    quorate_output(cluster.lab, 3, "group", "destroy", "second", "--yes")
+    words = ("quorum", "set", "node_and_disk_majority", "--device", other_name, "--preview")
+    assert "belongs to resource first-disk" in quorate(cluster.lab, 2, *words).stderr
+
+
+def test_status_warns_before_the_disk_is_full(cluster: Cluster) -> None:
+    def warns() -> bool:
+        return "of resource first-disk on node1 has used 9" in str(shown(cluster.lab, "cluster", "status"))
+
+    free = int(cluster.execute("node1", "df", "--block-size=1", "--output=avail", "/run/first").split()[1])
+    cluster.execute("node1", "fallocate", "--length", str(free * 95 // 100), "/run/first/filler")
+    until("the status warns", warns, LIMIT_S)
