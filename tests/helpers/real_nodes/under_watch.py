@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from promises import check_one_owner, check_probes
 
 from quorate.lab import backends, failover_phases, outages
+from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.process_watch import ProcessWatch, group_processes
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
@@ -90,7 +91,13 @@ class Cluster:
 
     def until_state(self, node: str, state: str, witness: str) -> None:
         """Wait until the witness reports this state of the node."""
-        until(f"{node} is {state}", lambda: self.states(witness)[node] == state)
+
+        def has_state() -> bool:
+            with contextlib.suppress(LabError):  # a service that has just started has not read the database yet
+                return self.states(witness)[node] == state
+            return False
+
+        until(f"{node} is {state}", has_state)
 
     def assert_no_interruption(self, began_s: float) -> None:
         """Check that no client had to wait since then, and that no probe failed."""
