@@ -485,3 +485,8 @@ def wait_until_ended(pid: int) -> None:
     if not ended:
         os.kill(pid, signal.SIGKILL)
     assert ended, f"process {pid} was left behind"
+
+
+async def test_failed_start_says_that_the_user_does_not_exist(launcher: Launcher) -> None:
+    with pytest.raises(LaunchFailed, match=r"^user nobdy: this node has no such user$"):
+        await launcher.launch(launch("/bin/true", user="nobdy"), grant)

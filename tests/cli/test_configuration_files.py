@@ -266,3 +266,28 @@ def test_an_imported_file_can_be_applied(files: Files) -> None:
     report = json.loads(files.line.run("import", "keepalived", str(source), "--json"))
     assert (report["text"], report["not_carried_over"][-1]["where"]) == (made, "line 3")
     assert "[import_not_xml at line 1]" in files.line.run("import", "pacemaker", str(source), status=2)
+
+
+def test_the_advice_for_a_missing_property_works_with_a_file(files: Files) -> None:
+    text = "groups: {g: {resources: {ip: {type: ip_address}, red: {type: redis, acceptable_loss: any}}}}"
+    found = json.loads(files.apply(text, "--preview", "--json", status=2))["problems"]
+    assert [one["remedy"] for one in found if one["code"] == "property_required"] == [
+        "add to the properties in the file: address: VALUE",
+        "list password under secrets in the file, and give --secret-file red/password=FILE",
+    ]
+    text = text.replace("ip_address", "ip_address, properties: {address: 127.0.1.60}")
+    text = text.replace("any", "any, secrets: [password]")
+    assert "red: added" in files.apply(text, "--preview", *files.secret("red/password", "hunter2"))
+    told = files.apply(text, "--preview")
+    assert "quorate resource set red --secret-file password=FILE" in told, told
+
+
+def test_a_source_that_cannot_be_read_is_not_called_a_secret(files: Files) -> None:
+    told = files.line.run("import", "pacemaker", str(files.folder), status=2)
+    assert f"error: file {files.folder} cannot be read: Is a directory [file_not_readable]" in told
+
+
+def test_a_wrong_schedule_gets_an_example_and_no_advice_about_agents(files: Files) -> None:
+    job = "{type: scheduled_job, properties: {schedule: daily, user: nobody, command_line: /bin/true}}"
+    told = files.apply(f"groups: {{g: {{resources: {{job: {job}}}}}}}", "--preview", status=2)
+    assert ("30 2 * * *" in told, "shared disk" in told, "--ignore-agent" in told) == (True, False, False)

@@ -28,7 +28,7 @@ CODES = {
     "sim --trace": "option_without_effect",
     "resource copy a b --call x": "pair_form",
     "fence create pdu --agent a --secret-file a=/dev/null": "secret_file_empty",
-    "fence create pdu --agent a --secret-file a=/nowhere": "secret_file_unreadable",
+    "fence create pdu --agent a --secret-file a=/nowhere": "file_not_readable",
     "group-set create a --count x": "startup_count_form",
     "node join --node-name n": "token_not_given_once",
     "type check postgresql --lab --write true": "type_check_needs_clients",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import subprocess
+import uuid
 
 import pytest
 from foreign_configurations import Result
@@ -72,7 +73,8 @@ groups:
     resources:
       inside-address:
         type: ip_address
-        health_check: "command:/bin/sh -c '/usr/bin/curl -f http://localhost/ && test -w /srv'"
+        health_check: command:/usr/bin/env 'SCRIPT1=/usr/bin/curl -f http://localhost/' 'SCRIPT2=test -w /srv'
+          /bin/bash -c '(eval "$SCRIPT1") && (eval "$SCRIPT2")'
         health_check_user: www
         health_check_interval_ms: 1000
         health_check_timeout_ms: 3000
@@ -118,10 +120,10 @@ def instance(inside: str, scripts: str = "") -> Result:
     [
         ("use_vmac", {"mac_address"}, None),
         ("track_interface { eth1 }", {"track_interface"}, None),
-        ("track_script { s weight -2 }", {"weight", "check"}, "command:/bin/sh -c /bin/s"),
+        ("track_script { s weight -2 }", {"weight", "check"}, "command:/bin/s"),
         ("track_script { s weight 0 reverse }", {"setting"}, None),
         ("track_script { unknown }", {"setting"}, None),
-        ("track_script { s\n t }", {"script_user", "check"}, "command:/bin/sh -c /bin/s"),
+        ("track_script { s\n t }", {"script_user", "check"}, "command:/bin/s"),
     ],
 )
 def test_what_will_behave_differently_is_reported(inside: str, codes: set[str], check: str | None) -> None:
@@ -152,3 +154,30 @@ def test_a_script_that_connects_by_the_shell_succeeds_only_while_the_port_is_ope
 def test_other_files_are_refused(text: str) -> None:
     with pytest.raises(Refused):
         import_keepalived(text, "it")
+
+
+@pytest.mark.parametrize(
+    ("scripts", "codes"),
+    [
+        (["/usr/bin/pgrep -f {}"], set()),
+        (["pgrep -f '{}'"], set()),
+        (["/bin/true", "pgrep -f {}"], set()),
+        (["exit 0", "pgrep -f {}"], {"script_shell"}),
+        (["pgrep -f {} || exit 1"], {"script_shell", "script_processes"}),
+        (["ps axww | grep -v grep | grep {}"], {"script_shell", "script_processes"}),
+    ],
+)
+def test_a_script_that_looks_for_a_process_does_not_find_its_own_shell(scripts: list[str], codes: set[str]) -> None:
+    name = uuid.uuid4().hex
+    defined = "".join(f'vrrp_script s{at} {{ script "{one.format(name)}" }}\n' for at, one in enumerate(scripts))
+    result = instance("track_script { " + "\n".join(f"s{at}" for at in range(len(scripts))) + " }", defined)
+    check = read_health_check(str(result.resources["a-address"].settings["health_check"]))
+    assert isinstance(check, CommandCheck)
+    assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 1
+    with subprocess.Popen([name], executable="/bin/cat", stdin=subprocess.PIPE):
+        assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 0
+    assert result.codes - {"majority", "check"} == codes
+
+
+def test_an_instance_that_gets_another_name_is_reported() -> None:
+    assert "renamed" in instance("", "vrrp_instance A { virtual_ipaddress { 192.0.2.2 } }").codes

@@ -122,6 +122,7 @@ def test_the_time_limits_of_an_agent_are_those_of_its_operations() -> None:
         (primitive("a", "ocf:heartbeat:symlink", "link=/a"), "property_missing", ["ocf:heartbeat:symlink"]),
         (primitive("a", "ocf:nobody:has-it", "x=1"), "type_unusable", ["ocf:nobody:has-it"]),
         (primitive("a", "systemd:postgresql"), "collective_unit", ["systemd:postgresql"]),
+        (primitive("a", "systemd:cron", ops='<op name="monitor" timeout="20"/>'), "monitor_limit", ["systemd:cron"]),
         (primitive("a", "lsb:exim4"), "init_script", ["systemd:exim4"]),
         (primitive("a", "systemd:cron") + primitive("b", "systemd:cron.service"), "twice", ["systemd:cron"]),
         (primitive("a", "systemd:logrotate.timer"), "refused", []),
@@ -166,6 +167,8 @@ def test_the_first_value_with_the_highest_score_wins() -> None:
 def test_resources_whose_names_become_equal_stay_apart() -> None:
     result = from_pacemaker(cib(primitive("a:0") + primitive("a-0") + primitive("A-0")))
     assert [*result.resources] == [*result.configuration.groups] == ["a-0", "a-0-2", "A-0-3"]
+    renamed = [one.what for one in result.imported.not_carried_over if one.code == "import_renamed"]
+    assert [one.split()[-1] for one in renamed] == ["a-0", "a-0-2", "A-0-3"]
 
 
 def test_passwords_are_not_in_the_file_or_the_report() -> None:
@@ -273,3 +276,20 @@ def test_other_files_and_dangerous_xml_are_refused(data: bytes, code: str) -> No
     with pytest.raises(Refused) as caught:
         import_pacemaker(data, "it", installed_type)
     assert [one.code for one in caught.value.problems] == [code]
+
+
+@pytest.mark.parametrize(("banned", "restricted"), [("a", ""), ("b", "a"), ("c", "ab")])
+def test_a_ban_that_now_also_restricts_the_main_resource_is_reported(banned: str, restricted: str) -> None:
+    chain = "".join(f'<rsc_colocation rsc="{own}" with-rsc="{main}" score="INFINITY"/>' for own, main in ("cb", "ba"))
+    ban = f'<rsc_location rsc="{banned}" node="n1" score="-INFINITY"/>'
+    found = from_pacemaker(cib(THREE, chain + ban)).imported.not_carried_over
+    assert "".join(one.what.split()[1] for one in found if one.code == "import_wider_ban") == restricted
+    in_group = from_pacemaker(cib(f'<group id="g">{THREE}</group>', ban))
+    assert in_group.codes == ({"wider_ban"} if restricted else set())
+
+
+def test_a_default_that_one_resource_uses_is_not_also_listed_as_not_needed() -> None:
+    defaults = f"<rsc_defaults>{values('meta_attributes', 'resource-stickiness=100 priority=5')}</rsc_defaults>"
+    device = primitive("f", "stonith:fence_virsh", "pcmk_host_list=n1")
+    text = from_pacemaker(cib(THREE + device, more=defaults)).imported.text
+    assert (text.count("resource-stickiness=100"), text.count("priority=5")) == (1, 1)

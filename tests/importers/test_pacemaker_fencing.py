@@ -110,3 +110,12 @@ def test_groups_wait_for_fencing_as_before_or_the_report_says_why_not(hosts: str
     result = from_pacemaker(cib(device("f", f"pcmk_host_list={hosts}") + primitive("r")))
     assert result.configuration.groups["r"].settings.get("required_proof") == proof
     assert [one.code for one in result.imported.not_carried_over] == ([] if proof else ["import_unfenced"])
+
+
+@pytest.mark.parametrize("agent", ["fence_kdump", "fence_heuristics_ping", "fence_dummy", "fence_ifmib"])
+def test_an_agent_that_switches_no_machine_off_gives_no_proof(agent: str) -> None:
+    weak = device("weak", "pcmk_host_list=n1,n2,n3", agent) + primitive("r")
+    result = from_pacemaker(cib(weak))
+    assert (plugs(result), result.codes, result.configuration.groups["r"].settings) == ({}, {"fence_no_power"}, {})
+    both = cib(weak + device("power", "pcmk_host_list=n1"), more=levels("n1 1 weak", "n1 2 power"))
+    assert plugs(from_pacemaker(both)) == {"power": (2, {"n1": "n1"})}

@@ -174,3 +174,18 @@ async def test_reason_has_the_exit_code_and_the_last_line_of_a_command() -> None
 )
 def test_health_check_is_read_from_text_or_refused(text: str, check: object) -> None:
     assert read_health_check(text) == check
+
+
+async def test_https_check_of_a_plain_server_says_so_without_the_codes_of_python() -> None:
+    def answer(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b"HTTP/1.1 400 X\r\n\r\n")
+        writers.append(writer)
+
+    writers: list[asyncio.StreamWriter] = []
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        spec = with_check(f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/")
+        found = await try_health_check(spec, MemoryProcesses(World()))
+        for writer in writers:
+            writer.close()
+    assert found.startswith("TLS: ")
+    assert "_ssl.c" not in found

@@ -78,6 +78,9 @@ def test_interrupted_run_is_repeated_only_if_the_administrator_wants_it_and_not_
         ("0 2 * * *", "Europe/Nowhere", "time zone"),
         ("0 2 * * *", "../../etc/passwd", "time zone"),
         ("0 2 * * *", "Europe/Berlin", ""),
+        ("0 2 * * *", "Berlin", "such as Europe/Berlin"),
+        ("@reboot", "", "such as '30 2 * * *'"),
+        ("@daily", "", ""),
     ],
 )
 def test_schedule_that_cannot_be_followed_is_refused_with_a_reason(schedule: str, time_zone: str, reason: str) -> None:
@@ -247,3 +250,10 @@ async def test_job_says_if_it_cannot_run_because_its_record_is_later_than_the_cl
     await asyncio.sleep(0)
     await job.terminate()
     assert "no run begins before 2999-01-01" in made.failures[0][1]
+
+
+@pytest.mark.parametrize(("schedule", "due_s"), [("@hourly", HOUR_S), ("@daily", DAY_S), ("@weekly", 3 * DAY_S)])
+def test_schedule_may_be_a_word_of_cron(schedule: str, due_s: float) -> None:
+    found = next_run(schedule, UTC, JobRuns(since_s=60.0), 60.0, repeats=False, late_limit_s=0)
+    assert found is not None
+    assert found.due_s == due_s

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 def read_secret(option: str, path: str) -> list[str]:
     """Return the lines of a file, which must not be empty. `-` means standard input. Raise Refused."""
-    lines = read_text(option, path).splitlines()
+    lines = read_text(path).splitlines()
     if not lines or not lines[0]:
         from quorate.model.problems import Refused, error
 
@@ -29,7 +29,7 @@ def read_secret(option: str, path: str) -> list[str]:
     return lines
 
 
-def read_text(option: str, path: str) -> str:
+def read_text(path: str) -> str:
     """Return the text in a file. `-` means standard input. Raise Refused."""
     try:
         return sys.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
@@ -38,7 +38,7 @@ def read_text(option: str, path: str) -> str:
 
         why = problem.strerror if isinstance(problem, OSError) else problem
         source = _source(path)
-        raise Refused([error("secret_file_unreadable", option=option, source=source, problem=why)]) from problem
+        raise Refused([error("file_not_readable", source=source, problem=why)]) from problem
 
 
 def _source(path: str) -> str:

@@ -10,6 +10,7 @@ from typing import Final
 
 from quorate.importers.report import ImportReport, Part
 from quorate.model.base import MutableState, field
+from quorate.model.problems import warning
 from quorate.schema.configuration import GroupEntry, ResourceEntry, Settings
 
 _UNUSABLE: Final = re.compile(r"[^A-Za-z0-9._-]+")
@@ -63,7 +64,14 @@ class Names:
     def __init__(self) -> None:
         self._given: set[str] = set()
 
-    def new(self, wanted: str) -> str:
+    def keep(self, wanted: str, report: ImportReport, source: Part) -> str:
+        """Return the name for an object that has a name in the source. Report it if the name must change."""
+        name = self.invent(wanted)
+        if name != wanted:
+            report.differs(source, warning("import_renamed", source=source.title, name=name))
+        return name
+
+    def invent(self, wanted: str) -> str:
         """Return a name that Quorate accepts, and that no other object has, whatever its case."""
         base = usable_name(wanted)
         names = itertools.chain([base], (f"{base[:55]}-{number}" for number in itertools.count(2)))
@@ -103,11 +111,13 @@ class Drafts(MutableState):
 
     def needs(self, resource: str, other: str) -> bool:
         """Return True if a resource depends on another one, directly or through others."""
-        return _reaches(resource, other, lambda at: [*self.resources[at].depends_on, *self.resources[at].starts_after])
+        return other in reachable(
+            resource, lambda at: [*self.resources[at].depends_on, *self.resources[at].starts_after]
+        )
 
     def waits(self, group: str, other: str) -> bool:
         """Return True if a group waits for another one, directly or through others."""
-        return _reaches(group, other, lambda at: self.groups[at].waits_for)
+        return other in reachable(group, lambda at: self.groups[at].waits_for)
 
     def entries(self, nodes: list[str]) -> dict[str, GroupEntry]:
         """Return the groups as a configuration file has them. `nodes` has the names of all nodes."""
@@ -138,16 +148,15 @@ class Drafts(MutableState):
         )
 
 
-def _reaches(start: str, goal: str, following: Callable[[str], list[str]]) -> bool:
+def reachable(start: str, following: Callable[[str], list[str]]) -> set[str]:
+    """Return `start`, and all names that follow it directly or through others."""
     waiting, seen = [start], set[str]()
     while waiting:
         at = waiting.pop()
-        if at == goal:
-            return True
         if at not in seen:
             seen.add(at)
             waiting += following(at)
-    return False
+    return seen
 
 
 def usable_name(name: str) -> str:

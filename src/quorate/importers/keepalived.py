@@ -72,11 +72,11 @@ def _add_instance(drafts: Drafts, instance: Statement, scripts: dict[str, Statem
     if not addresses:
         report.left_out(instance, warning("import_constraint_unclear", name=instance.title, missing="an address"))
         return ""
-    name = drafts.group_names.new(instance.take())
+    name = drafts.group_names.keep(instance.take(), report, instance)
     group = drafts.groups[name] = DraftGroup(instance, settings=_failback(report, instance, name))
     report.carried(instance, f"group {name}")
     for address, properties in addresses:
-        resource = drafts.resource_names.new(f"{name}-address")
+        resource = drafts.resource_names.invent(f"{name}-address")
         drafts.resources[resource] = DraftResource("ip_address", properties)
         group.members.append(resource)
         report.carried(address, f"resource {resource} in group {name}")
@@ -150,7 +150,7 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str]) -> 
     if not members:
         report.left_out(sync, warning("import_constraint_unclear", name=sync.title, missing="its instances"))
         return
-    name = drafts.group_names.new(sync.take())
+    name = drafts.group_names.keep(sync.take(), report, sync)
     if len({tuple(map(drafts.groups[member].settings.get, FAILBACK)) for member in members}) > 1:
         report.differs(sync, warning("import_sync_failback", name=name))
     drafts.groups[name] = DraftGroup(sync)

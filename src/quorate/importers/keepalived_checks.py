@@ -12,6 +12,7 @@ from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
 from quorate.model.base import LocalValue
 from quorate.model.problems import warning
+from quorate.model.resources.health_check import COMMAND_PREFIX
 from quorate.schema.configuration import Settings
 
 RETRY_MS: Final = 5000
@@ -26,10 +27,13 @@ At its limit, the group would stay on a node whose check fails, although the che
 MOST_MS: Final = 3_600_000
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
 _FOR_A_SHELL: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
+_OF_A_SHELL: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source", "command", "type"}
+"""Commands that only a shell has."""
+_READS_COMMAND_LINES: Final = re.compile(r"\b(?:pgrep|pkill|ps)\s")
 
 
 class Script(LocalValue):
-    """A vrrp_script. `command` is for /bin/sh, and can be joined to others with `&&`."""
+    """A vrrp_script. `command` is its text."""
 
     source: Statement
     command: str
@@ -69,7 +73,7 @@ def health_check(
         return {}
     report.differs(tracked[0], warning("import_check", resource=resource, user=used[0].user))
     return {
-        "health_check": "command:/bin/sh -c " + shlex.quote(" && ".join(one.command for one in used)),
+        "health_check": COMMAND_PREFIX + shlex.join(_arguments([one.command for one in used])),
         "health_check_user": used[0].user,
         "health_check_interval_ms": min(one.interval_ms for one in used),
         "health_check_timeout_ms": sum(one.limit_ms for one in used),
@@ -78,6 +82,26 @@ def health_check(
         "restart_threshold": 0,
         "retry_period_on_failure_ms": RETRY_MS,
     }
+
+
+def _arguments(commands: list[str]) -> list[str]:
+    """Return a program with its arguments that runs the commands, and succeeds if all of them succeed."""
+    if len(commands) == 1 and (words := _plain_words(commands[0])):
+        return words if words[0].startswith("/") else ["/usr/bin/env", *words]
+    # The shell gets the commands in its environment. In its arguments, `pgrep -f` would always find what it looks for.
+    variables = {f"SCRIPT{number}": command for number, command in enumerate(commands, 1)}
+    all_pass = " && ".join(f'(eval "${name}")' for name in variables)
+    # Only Bash has /dev/tcp, which keepalived's samples use.
+    return ["/usr/bin/env", *(f"{name}={command}" for name, command in variables.items()), "/bin/bash", "-c", all_pass]
+
+
+def _plain_words(command: str) -> list[str]:
+    """Return the program of a command and its arguments. Return nothing if the command needs a shell."""
+    try:
+        words = shlex.split(command)
+    except ValueError:
+        return []
+    return [] if _FOR_A_SHELL.search(_QUOTED.sub("", command)) or _OF_A_SHELL.intersection(words[:1]) else words
 
 
 def _read_script(report: ImportReport, entry: Statement, source: Statement, user: str) -> Script | None:
@@ -95,9 +119,10 @@ def _read_script(report: ImportReport, entry: Statement, source: Statement, user
         report.differs(entry, warning("import_weight", name=entry.name, weight=points))
     text = command.take()
     command.accept()
-    if _FOR_A_SHELL.search(_QUOTED.sub("", text)):
+    if not _plain_words(text):
         report.differs(command, warning("import_script_shell", name=entry.name))
-        text = f"/bin/bash -c {shlex.quote(text)}"  # only Bash has /dev/tcp, which keepalived's samples use
+        if _READS_COMMAND_LINES.search(text):
+            report.differs(command, warning("import_script_processes", name=entry.name))
     if (rise := source.last("rise")) is not None and rise.take() == "1":
         report.unneeded(rise)
     if (own_user := source.last("user")) is not None and own_user.take():

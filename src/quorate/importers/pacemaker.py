@@ -113,7 +113,7 @@ class _Resources:
             self._report.carried(element, f"group {name}")
 
     def _new_resource(self, primitive: Primitive) -> NewResource | None:
-        made = new_resource(self._report, self._find_type, primitive, self.drafts.resource_names.new(primitive.id))
+        made = new_resource(self._report, self._find_type, primitive, self._name(primitive))
         if made is None:
             return None
         only_once = made.manifest is not None and made.manifest.has(Characteristic.SINGLE_CLUSTER_INSTANCE)
@@ -129,7 +129,7 @@ class _Resources:
         promotable = clone.tag == "master" or ("promotable" in meta and meta["promotable"].truth)
         if not promotable or any(meta[one].value != "1" for one in ("promoted-max", "master-max") if one in meta):
             return False
-        made = new_replicated(self._report, self._find_type, primitive, self.drafts.resource_names.new(primitive.id))
+        made = new_replicated(self._report, self._find_type, primitive, self._name(primitive))
         if made is None:
             return False
         self.drafts.resources[made.name] = made.draft
@@ -140,8 +140,11 @@ class _Resources:
         self._report.carried(clone, f"group {name}, which runs where the primary is")
         return True
 
+    def _name(self, primitive: Primitive) -> str:
+        return self.drafts.resource_names.keep(primitive.id, self._report, primitive.element)
+
     def _new_group(self, element: Element) -> tuple[str, DraftGroup]:
-        name = self.drafts.group_names.new(element.take("id"))
+        name = self.drafts.group_names.keep(element.take("id"), self._report, element)
         self.drafts.groups[name] = DraftGroup(element)
         return name, self.drafts.groups[name]
 

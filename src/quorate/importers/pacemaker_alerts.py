@@ -29,7 +29,7 @@ def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertRe
             continue
         if enabled is not None and enabled.truth:
             report.unneeded(enabled.part)
-        name, path = names.new(alert.take("id")), alert.take("path")
+        name, path = names.keep(alert.take("id"), report, alert), alert.take("path")
         found[name] = AlertReceiverEntry(way="command", target=path, user=USER)
         report.carried(alert, f"alert receiver {name}")
         report.differs(alert, warning("import_alert_data", name=name, program=path, user=USER))

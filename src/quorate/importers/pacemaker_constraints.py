@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from quorate.importers.cib_tree import Element
 from quorate.importers.cib_values import ALWAYS, TRUE, read_score, read_truth
-from quorate.importers.drafts import Drafts, Names
+from quorate.importers.drafts import Drafts, Names, reachable
 from quorate.importers.pacemaker_resources import PRIMARY_ROLES
 from quorate.model.base import LocalValue
 from quorate.model.problems import quoted, warning
@@ -60,7 +60,15 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
     """Make one group of the groups that must run together, and give the others their classes."""
     found = [(one, *read) for one in section.all("rsc_colocation") if (read := _read_colocation(drafts, members, one))]
     replicated = [member.first[0] for member in members.values() if member.replicated]
+    before = {name: (group.source, group.members[0], set(group.banned)) for name, group in drafts.groups.items()}
     own_bans = {resource: set(drafts.groups[drafts.group_of(resource)].banned) for resource in replicated}
+    # Pacemaker, too, keeps a resource from the nodes that its main resource may not use. The reverse is new.
+    follows = [
+        (drafts.group_of(follower), drafts.group_of(main))
+        for constraint, score, resources in found
+        if score == ALWAYS and len(constraint.all("resource_set")) <= 1
+        for main, follower in itertools.pairwise(resources)
+    ]
     for _, score, resources in found:
         for resource in resources[1:] if score == ALWAYS else ():
             drafts.merge(drafts.group_of(resource), drafts.group_of(resources[0]))
@@ -68,6 +76,11 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
         group = drafts.groups[drafts.group_of(resource)]
         if lost := ", ".join(sorted(group.banned - banned)):
             drafts.report.differs(group.source, warning("import_fewer_replicas", name=resource, nodes=lost))
+    for name, (source, resource, _) in before.items():
+        mains = reachable(name, lambda at: [main for follower, main in follows if follower == at])
+        wider = drafts.groups[drafts.group_of(resource)].banned.difference(*(before[main][2] for main in mains))
+        if wider and resource not in replicated:
+            drafts.report.differs(source, warning("import_wider_ban", name=resource, nodes=", ".join(sorted(wider))))
     classes = Names()
     # A group that must be apart from one group must be apart from those of all its classes. So these come first.
     for constraint, score, resources in sorted(found, key=lambda one: one[1]):
@@ -79,7 +92,7 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
         elif score < 0 and len(groups) < len(resources):
             leave_out(drafts, constraint, "resources that are in one group")
         else:
-            _add_class(drafts, constraint, score, groups, classes.new(constraint.take("id")))
+            _add_class(drafts, constraint, score, groups, classes.invent(constraint.take("id")))
 
 
 def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> tuple[int, list[str]] | None:

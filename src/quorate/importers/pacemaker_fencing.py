@@ -22,6 +22,11 @@ from quorate.schema.configuration import FenceDeviceEntry
 
 NEED_PACEMAKER: Final = {"fence_scsi", "fence_mpath", "fence_sbd", "fence_watchdog", "fence_compute", "fence_evacuate"}
 """The agents that work only if Pacemaker also lets nodes in again (unfencing), or runs other services for them."""
+LEAVE_POWER_ON: Final = {
+    *("fence_kdump", "fence_heuristics_ping", "fence_dummy", "fence_ack_manual"),
+    *("fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_ifmib"),
+}
+"""The agents that can succeed without switching the machine off."""
 ABOUT_PLACEMENT: Final = {
     *("resource-stickiness", "migration-threshold", "failure-timeout", "priority", "multiple-active", "requires"),
     *("allow-migrate", "clone-max", "clone-node-max", "globally-unique", "interleave", "notify", "ordered"),
@@ -53,7 +58,7 @@ def fence_devices(
     for own, device in devices.items():
         for level, fenced in device.levels.items():
             # A device of Quorate has one level for all its nodes.
-            name = names.new(own if len(device.levels) == 1 else f"{own}-level-{level}")
+            name = names.keep(own if len(device.levels) == 1 else f"{own}-level-{level}", report, device.source)
             found[name] = replace(device.entry, level=level, plugs={node: device.entry.plugs[node] for node in fenced})
             report.carried(device.source, f"fence device {name} for {', '.join(fenced)}, level {level}")
             for pair in device.secrets:
@@ -74,6 +79,8 @@ def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: l
         report.left_out(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
     elif primitive.agent in NEED_PACEMAKER or "provides" in meta:
         report.left_out(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
+    elif primitive.agent in LEAVE_POWER_ON:
+        report.left_out(element, warning("import_fence_no_power", name=primitive.id, agent=primitive.agent))
     elif stopped or not fences_nodes(options):
         report.left_out(element, warning("import_fence_off", name=primitive.id))
     elif not (plugs := _plugs(report, primitive, given, nodes)):

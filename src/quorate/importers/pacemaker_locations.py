@@ -53,6 +53,9 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, nodes: li
         fits = role in {"", "Started"} if score < 0 else member.is_online_as(role)
         if not fits:
             return leave_out(drafts, constraint, f"the role {role or 'Started'}")
+    bans = ", ".join(node for node, score, _ in scores if score < 0)
+    if bans and group.members[0] not in member.first:
+        drafts.report.differs(constraint, warning("import_wider_ban", name=group.members[0], nodes=bans))
     for node, score, _ in scores:
         group.scores[node] = group.scores.get(node, 0) + score
         if score == -ALWAYS:

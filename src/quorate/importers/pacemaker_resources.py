@@ -118,6 +118,8 @@ def add_operations(made: NewResource, primitive: Primitive, default_limit: Pair 
             limits[action] = max(limits.get(action, (0, operation)), (limit_ms, operation), key=lambda one: one[0])
         elif text:
             report.differs(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
+    if "monitor" in limits and not made.has_agent:
+        report.differs(limits["monitor"][1], warning("import_monitor_limit", name=made.name))
     if default_limit is not None and (limit_ms := milliseconds(default_limit.value)):
         limits = dict.fromkeys(("start", "stop", "monitor"), (limit_ms, default_limit.part)) | limits
     _add_limits(made, limits)

@@ -87,17 +87,21 @@ class ImportReport:
         self._source = source
         self._lines: list[ImportedLine] = []
         self._problems: list[tuple[int, Problem]] = []
+        self._unneeded: list[Part] = []
+        self._matter: set[Part] = set()
+        """The parts that were carried over or left out. Such a default can still be needless for another object."""
         source.accept()
 
     def carried(self, part: Part, result: str) -> None:
         """Note what a part has become."""
         part.accept()
+        self._matter.add(part)
         self._lines.append(ImportedLine(line=part.line, source=part.title, result=result))
 
     def unneeded(self, part: Part) -> None:
         """Note that a part has no effect, or that Quorate does the same without it."""
         part.accept()
-        self._lines.append(ImportedLine(line=part.line, source=f"{part.title} of {part.holder}"))
+        self._unneeded.append(part)
 
     def unused(self, part: Part, why: str) -> None:
         """Note that the source itself does not use a part, so that nothing in the part matters."""
@@ -111,6 +115,7 @@ class ImportReport:
 
     def left_out(self, part: Part, problem: Problem | None = None) -> None:
         """Note that a part was left out, with everything in it. `problem` can say why, and what to do instead."""
+        self._matter.add(part)
         self.differs(part, problem or warning("import_setting", setting=part.title, name=part.holder))
         part.state = "closed"
 
@@ -122,7 +127,12 @@ class ImportReport:
     def finish(self, configuration: Configuration, name: str, notes: Sequence[str] = ()) -> Imported:
         """Return the configuration file, which begins with `notes` and the report. `name` is the name of the source."""
         problems = self.problems()
-        lines = sorted(dict.fromkeys(self._lines), key=lambda one: one.line)
+        needless = (
+            ImportedLine(line=one.line, source=f"{one.title} of {one.holder}")
+            for one in self._unneeded
+            if one not in self._matter
+        )
+        lines = sorted(dict.fromkeys((*self._lines, *needless)), key=lambda one: one.line)
         carried = tuple(one for one in lines if one.result)
         unneeded = tuple(one for one in lines if not one.result)
         sections = {

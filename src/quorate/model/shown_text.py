@@ -7,11 +7,20 @@ includes the Unicode characters that reverse the direction of text.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
 SHORT_WORDS: Final = frozenset({"ip", "lvm", "nfs"})
 """Words in the names of resource types that have only capital letters."""
+
+_CODES_OF_PYTHON: Final = re.compile(r"\[Errno -?\d+\] | \(_ssl\.c:\d+\)|_ssl\.c:\d+: ")
+_CODE_OF_TLS: Final = re.compile(r"\[SSL(?:: \w+)?\] ")
+
+
+def without_error_codes(text: str) -> str:
+    """Return a text without the codes that Python adds to errors, such as `[Errno 22]`. Their words remain."""
+    return _CODE_OF_TLS.sub("TLS: ", _CODES_OF_PYTHON.sub("", text))
 
 
 def readable(word: str) -> str:

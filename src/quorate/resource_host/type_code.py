@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
+from quorate.model.shown_text import without_error_codes
 from quorate.sdk.overriding import override
 from quorate.wire.lease_page import boot_time_s
 
@@ -56,7 +57,7 @@ def readable(what: object, limit: int = DETAIL_LIMIT) -> str:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
     except Exception:  # noqa: BLE001 - the function __str__ of a resource type can raise anything
         text = type(what).__name__
-    return text[:limit].encode(errors="replace").decode()
+    return without_error_codes(text)[:limit].encode(errors="replace").decode()
 
 
 class Allowance:

@@ -194,6 +194,8 @@ class FileSystem(ResourceType):
 
 def _mount_point_fault(folder: Path) -> str:
     """Return why a file system should not be mounted on a folder. A missing folder is created before the mount."""
+    if folder == Path("/"):
+        return "it is the root folder of the node; choose a folder such as /srv/data"
     if is_in_fstab(str(folder)):
         return "it is in /etc/fstab, so two nodes could mount it at once and destroy the data; remove that line"
     try:

@@ -24,6 +24,18 @@ MOST_ATTEMPTS: Final = 3
 """How often one scheduled run begins at most. A job that ends its node each time must not do this for ever."""
 NODE_ZONE: Final = Path("/etc/localtime")
 
+WORDS: Final = {
+    "@hourly": "0 * * * *",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@weekly": "0 0 * * 0",
+    "@monthly": "0 0 1 * *",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+}
+"""The words that a crontab can have instead of the five fields. `@reboot` names no time."""
+_RIGHT_FORM: Final = "Give minute, hour, day of the month, month and day of the week, such as '30 2 * * *', or @daily"
+
 
 class NextRun(LocalValue):
     """The next run of a job: its scheduled time, when it may begin, and why. All times are wall times in seconds."""
@@ -38,13 +50,13 @@ class NextRun(LocalValue):
 def schedule_problem(schedule: str, time_zone: str) -> str:
     """Return why a schedule or time zone cannot be used, or "" if both are right."""
     try:
-        next(_times(schedule, read_zone(time_zone), 0.0))
+        next(_times(_fields(schedule), read_zone(time_zone), 0.0))
     except CronSimError as problem:
-        return f"{schedule!r} is not a schedule: {problem}"
+        return f"{schedule!r} is not a schedule: {str(problem).lower()}. {_RIGHT_FORM}"
     except StopIteration:
-        return f"the schedule {schedule!r} never comes"
+        return f"the schedule {schedule!r} never comes. {_RIGHT_FORM}"
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
-        return f"this node does not know the time zone {time_zone!r}"
+        return f"this node does not know the time zone {time_zone!r}. Give a name such as Europe/Berlin or UTC"
     return ""
 
 
@@ -77,6 +89,7 @@ def next_run(
         attempts = sum(1 for run in known.runs if run.due_s == last.due_s)
         if attempts < MOST_ATTEMPTS:
             return NextRun(last.due_s, now_s, "repeated", last.local_time)
+    schedule = _fields(schedule)
     closed_s, has_fixed_hours = closed_until_s(known), not schedule.split()[-4].startswith("*")
 
     def run_at(due_s: float) -> NextRun | None:
@@ -94,6 +107,10 @@ def next_run(
         elif (following := run_at(due_s)) is not None:
             break
     return run_at(missed_s) or following
+
+
+def _fields(schedule: str) -> str:
+    return WORDS.get(schedule.strip(), schedule)
 
 
 def _times(schedule: str, zone: tzinfo, from_s: float, *, reverse: bool = False) -> Iterator[float]:

@@ -25,6 +25,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run import BringOnline, End, GroupRun
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.health_check import CheckResult
@@ -409,6 +410,7 @@ async def test_probation_ends_after_a_start_on_any_node_and_returns_with_a_new_c
     await report(world, app=exhausted)
     assert show_group(world, "web").flags == ("failed_for_good", "on_probation")
     assert "resource_on_probation" in {problem.code for problem in cluster_status(world).problems}
+    assert [one.code for one in cluster_status(world).problems if "no such file" in one.what] == ["group_failed"]
     assert any("on probation" in line for line in explain_group_view(world, "web").why_not_running)
     assert wait.group_online(world.group_id("web"))(world.view) == "failed", "nobody takes it, and it is not tried"
     digest = digest_of(world.view.resources[made.id].record)
@@ -474,3 +476,14 @@ async def test_properties_of_replicas_get_a_warning_if_the_type_has_no_replicas(
     assert [(one.code, one.where) for one in made.warnings] == [("type_without_replicas", "common.standbys")]
     changed = await change(world, "app", common={"acceptable_loss": "any", "standbys": None})
     assert [(one.code, one.where) for one in changed.warnings] == [("type_without_replicas", "common.acceptable_loss")]
+
+
+async def test_check_whose_user_is_missing_gets_advice_about_the_user(world: NodeInMemory) -> None:
+    made = await make(world, "app", {"health_check": "command:/bin/true", "health_check_user": "nobdy"})
+    await run_group(world)
+    check_id = check_id_of(world.view.resources[made.id].record)
+    result = CheckResult(check_id=check_id, state="failed", problem="user nobdy: this node has no such user")
+    fact = ResourceFact(state="online")
+    await report(world, app=replace(fact, flags=replace(fact.flags, check=result)))
+    (remedy,) = (one.remedy for one in cluster_status(world).problems if one.code == "health_check_never_passed")
+    assert remedy.endswith("quorate resource set app --health-check-user USER")

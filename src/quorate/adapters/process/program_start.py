@@ -187,7 +187,8 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int) -
         _wake_first_process(wake)
         do_step(f"program {request.arguments[0]}", lambda: _execute(request.arguments, environment))
     except (OSError, KeyError) as problem:
-        os.write(report, f"{step}: {problem}".encode(errors="replace")[:400])
+        why = "this node has no such user" if isinstance(problem, KeyError) else problem
+        os.write(report, f"{step}: {why}".encode(errors="replace")[:400])
         _wake_first_process(wake)
     finally:
         os._exit(127)

@@ -81,7 +81,7 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: b
     """
     from quorate.schema.configuration import ConfigurationRequest
 
-    request = ConfigurationRequest(text=read_text("--file", file), secrets=_secrets(secrets))
+    request = ConfigurationRequest(text=read_text(file), secrets=_secrets(secrets))
     changed = session.change("POST", "configuration", "apply", body=request, ignore_agent=ignore_agent)
     if not session.as_json:
         _show(changed.objects)
@@ -102,7 +102,7 @@ def diff(session: Session, file: str) -> None:
     """
     from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest
 
-    request = ConfigurationRequest(text=read_text("--file", file))
+    request = ConfigurationRequest(text=read_text(file))
     found = session.cluster.ask(
         ConfigurationDifference, "POST", "configuration", "compare", body=request, answer_limit_s=ANSWER_LIMIT_S
     )

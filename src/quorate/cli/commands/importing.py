@@ -39,7 +39,7 @@ def pacemaker(session: Session, file: str) -> None:
     """
     from quorate.importers.pacemaker import import_pacemaker
 
-    _print(session, import_pacemaker(read_text("FILE", file).encode(), file, manifest_or_reason))
+    _print(session, import_pacemaker(read_text(file).encode(), file, manifest_or_reason))
 
 
 @import_.command()
@@ -56,7 +56,7 @@ def keepalived(session: Session, file: str) -> None:
     """
     from quorate.importers.keepalived import import_keepalived
 
-    _print(session, import_keepalived(read_text("FILE", file), file))
+    _print(session, import_keepalived(read_text(file), file))
 
 
 def manifest_or_reason(type_name: str) -> Manifest | str:

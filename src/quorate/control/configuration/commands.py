@@ -6,6 +6,8 @@ command says something else. The problems of all commands are collected.
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 from uuid import UUID, uuid5
@@ -145,4 +147,17 @@ def _placed(path: str, problem: Problem) -> Problem:
     if where in {"group", "resource", "set", "name"}:
         where = ""
     override = problem.override if problem.override == IGNORE_AGENT else None
+    if problem.code in {"property_required", "one_property_required"}:
+        problem = _for_file(problem, path.partition(".resources.")[2])
     return replace(problem, where=f"{path}.{where}" if where else path, override=override)
+
+
+def _for_file(missing: Problem, resource: str) -> Problem:
+    """Return a problem about a missing property, with advice for a file instead of `quorate resource create`."""
+    option, name = "--secret-file ", missing.where.rpartition(".")[2]
+    for_apply, ways = f"{option}{shlex.quote(resource)}/", missing.remedy.removeprefix("give ")
+    if secret := re.search(rf"{option}(\S+)=FILE", ways):
+        remedy = f"list {secret[1]} under secrets in the file, and give {ways.replace(option, for_apply)}"
+    else:
+        remedy = "add to the properties in the file: " + ways.replace(f"{name}=", f"{name}: ")
+    return replace(missing, what=missing.what.replace(option, for_apply), remedy=remedy)

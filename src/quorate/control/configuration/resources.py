@@ -88,6 +88,8 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     wanted = replace(entry, type=spec.type, settings=settings, secrets=tuple(sorted(entry.secrets)))
     if not secrets and resource_entry(view, commands.types, spec) == wanted:
         return
+    # The names come first, because the change is refused if a required secret has not even a name.
+    commands.name_missing_secrets(path, keys.SPEC_RESOURCE + spec.id, [n for n in entry.secrets if n not in secrets])
     unlisted = spec.secrets.keys() - set(entry.secrets)
     request = ResourceChange(
         properties=dict.fromkeys((*spec.properties, *unlisted)) | entry.properties | secrets,
@@ -99,7 +101,6 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     objections = commands.given.objections.get(member.name, ())
     commands.run(path, partial(resource_definition.change_resource, objections=objections), spec.id, request)
     _change_checkpoints(commands, member, spec)
-    commands.name_missing_secrets(path, keys.SPEC_RESOURCE + spec.id, entry.secrets)
 
 
 def _secrets(commands: FileCommands, member: _Member) -> Settings:

@@ -77,6 +77,8 @@ def objections_of_type(
         return [warning("type_misses_something", where=place, type=manifest.name, reason=found.reason)]
     if unit := unit_of(manifest.name):
         return [error("unit_refused", where="type", unit=unit, reason=found.reason)]
+    if not manifest.name.startswith("ocf"):  # only an agent can be wrong about the properties
+        return [error("type_values_wrong", where=place, type=manifest.display_name, reason=found.reason)]
     override = "--ignore-agent"
     return [error("type_refuses_values", where=place, override=override, type=manifest.name, reason=found.reason)]
 

@@ -7,7 +7,7 @@ failure is counted.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
 
 from quorate.control.execution.group_state import assignment_of, shown_fact
@@ -86,8 +86,11 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
         yield "on_probation", "it has not been online yet with its present configuration"
 
 
-def failure_problems(view: ClusterView, wall_s: float) -> list[Problem]:
-    """Return the failures of resources that an administrator might not notice from the states of groups."""
+def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:
+    """Return the failures of resources that an administrator might not notice from the states of groups.
+
+    A cause that one of the `outages` names is not repeated.
+    """
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
         resource = known.record
@@ -97,6 +100,8 @@ def failure_problems(view: ClusterView, wall_s: float) -> list[Problem]:
             continue  # nothing to report; probation alone is no problem
         flags, name, detail = resource_flags(view, resource), resource.name, fact.detail or "no details"
         where = f"resource.{name}"
+        if any(f"resource {name}: {detail.removesuffix('.')}" in one.what for one in outages):
+            detail = f"see the error of group {view.groups[resource.group].record.name}"
         if "failed_not_critical" in flags:
             found.append(warning("resource_failed_not_critical", where=where, resource=name, detail=detail))
         elif "failed_for_good" in flags and "on_probation" in flags and fact.state != "cannot_here":

@@ -166,13 +166,12 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += fence_problems(view)
     found += stop_problems(view)
     found += version_problems(view)
-    found += failure_problems(view, context.wall_time_s())
+    outages = [one for group in groups for one in outage_problems(view, group, context.wall_time_s())]
+    found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())
     found += rule_warnings(view)
     found += _replica_problems(view)
-    for group in groups:
-        found += outage_problems(view, group, context.wall_time_s())
-    return found
+    return found + outages
 
 
 def _replica_problems(view: ClusterView) -> list[Problem]:

@@ -32,10 +32,12 @@ def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
     return f"fails: {result.problem}" if result.has_passed else f"has not passed since the start: {result.problem}"
 
 
-def step_to_correct_check(spec: ResourceSpec) -> str:
+def step_to_correct_check(spec: ResourceSpec, fact: ResourceFact) -> str:
     """Return what to do about a health check that has never passed."""
-    command = f"quorate resource set {shlex.quote(spec.name)} --health-check CHECK"
-    return f"if the resource works, correct the check: {command}"
+    command, result = f"quorate resource set {shlex.quote(spec.name)}", check_result(spec, fact)
+    if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
+        return f"create the user on every node, or choose another one: {command} --health-check-user USER"
+    return f"if the resource works, correct the check: {command} --health-check CHECK"
 
 
 def check_warnings(spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
@@ -50,7 +52,7 @@ def check_warnings(spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
             resource=spec.name,
             check=spec.health_check,
             problem=result.problem,
-            steps=step_to_correct_check(spec),
+            steps=step_to_correct_check(spec, fact),
         )
     ]
 

@@ -125,8 +125,8 @@ PROBLEMS: Final[Messages] = {
         cause="The first line must be the secret value.",
         remedy="write the secret value into the first line",
     ),
-    "secret_file_unreadable": Message(
-        "{option}: {source} cannot be read: {problem}",
+    "file_not_readable": Message(
+        "{source} cannot be read: {problem}",
         cause="The file does not exist, or you have no access to it, or it is not a text in UTF-8.",
         remedy="give the path of a text file that you can read",
     ),

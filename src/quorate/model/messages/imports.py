@@ -95,6 +95,12 @@ PROBLEMS: Final[Messages] = {
         cause="Pacemaker lets nodes in again after such a fencing (unfencing), or runs other services for the agent.",
         remedy="use a device that switches the power, a watchdog, or the property reservation of File System",
     ),
+    "import_fence_no_power": Message(
+        "fence device {name} was not carried over, because {agent} does not switch a machine off",
+        cause="The agent only waits for a crash dump, tests something, or closes a port of a switch. Quorate takes the "
+        "success of a device as proof that the node is off.",
+        remedy="use a device that switches the power, or a watchdog. Such a device can interrupt a crash dump",
+    ),
     "import_fence_off": Message(
         "fence device {name} was not carried over, because Pacemaker does not use it",
         cause="The device is stopped, or the options of the cluster switch fencing off. Quorate would use every "
@@ -162,6 +168,12 @@ PROBLEMS: Final[Messages] = {
         "this monitor operation of resource {name} was not carried over",
         cause="A resource has one quick and one thorough health check, on the node on which it is online.",
         remedy="check looks_alive_poll_interval_ms and is_alive_poll_interval_ms of the resource",
+    ),
+    "import_monitor_limit": Message(
+        "the timeout of the monitor operation of resource {name} was not carried over",
+        cause="Only OCF agents have a time limit for monitor. The other types make their health checks themselves.",
+        remedy="usually nothing is necessary. To check the service with a time limit, add health_check and "
+        "health_check_timeout_ms",
     ),
     "import_no_instances": Message(
         "the file has no vrrp_instance",
@@ -254,6 +266,12 @@ PROBLEMS: Final[Messages] = {
         cause="The cluster would refuse this agent or unit.",
         remedy="add a resource of another type to the file, and let the others depend on it: quorate type list",
     ),
+    "import_renamed": Message(
+        "{source} has the new name {name}",
+        cause="Names have at most 63 letters, digits, dots, hyphens and underscores, and begin and end with a letter "
+        "or digit. They must differ in more than upper and lower case.",
+        remedy="use the new name in your scripts, or choose another one in the file",
+    ),
     "import_replicated_agent": Message(
         "the agent of resource {name} gets fewer notices than from Pacemaker, and a failover can lose changes",
         cause="A replica gets only the notice that another one was promoted. The cluster chooses the primary.",
@@ -264,6 +282,12 @@ PROBLEMS: Final[Messages] = {
         cause="Pacemaker adds up scores. In Quorate, a class takes precedence over preferred owners, and never moves "
         "a group that runs.",
         remedy="check where the groups would run: quorate explain group NAME",
+    ),
+    "import_script_processes": Message(
+        "script {name} looks for processes, and may fail where it passed before",
+        cause="In a shell of keepalived, `pgrep -f` and `ps` can find this shell, so that the script always passes. "
+        "Now they do not find it. `ps | grep NAME` still finds its own grep.",
+        remedy="try the command in health_check by hand, both while the service runs and while it is stopped",
     ),
     "import_script_shell": Message(
         "script {name} uses the syntax of a shell, and Bash will run it",
@@ -339,6 +363,12 @@ PROBLEMS: Final[Messages] = {
         "a failure of script {name} now takes the address away, and does not only change the priority by {weight}",
         cause="In keepalived, the address stays if the script fails on all machines. In Quorate, no node has it then.",
         remedy="if the address must stay in any case, delete the script from health_check",
+    ),
+    "import_wider_ban": Message(
+        "resource {name} can no longer run on {nodes}, because another resource of its group may not run there",
+        cause="In Pacemaker, a resource can run without those that are colocated with it, or that follow it in its "
+        "group. In Quorate, a group runs only on nodes that all its resources may use.",
+        remedy="if {name} must be able to run there, delete possible_owners, or give the other resource its own group",
     ),
     "import_witness": Message(
         "this cluster has two nodes: without a witness, the loss of one node can stop all groups",

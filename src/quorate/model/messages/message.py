@@ -6,6 +6,8 @@ import shlex
 import string
 from typing import NamedTuple, TypeAlias
 
+from quorate.model.shown_text import without_error_codes
+
 
 class Message(NamedTuple):
     """What Quorate says in one situation.
@@ -51,6 +53,9 @@ def filled(template: str, values: dict[str, object]) -> str:
     for text, name, _, conversion in string.Formatter().parse(template):
         parts.append(text)
         if name is not None:
-            value = str(values[name])
+            value = without_error_codes(str(values[name]))
             parts.append(with_kind(value) if conversion == "n" else shlex.quote(value) if conversion == "q" else value)
-    return "".join(parts)
+    whole = ""
+    for part in parts:  # a cause from another program can have a full stop of its own
+        whole = (whole.removesuffix(".") if part.startswith(". ") else whole) + part
+    return whole

@@ -200,10 +200,15 @@ PROBLEMS: Final[Messages] = {
     ),
     "type_refuses_values": Message(
         "{type} refuses these properties: {reason}",
-        cause="Before a resource is created or changed, its type or OCF agent checks the properties on the node that "
+        cause="Before a resource is created or changed, its OCF agent checks the properties on the node that "
         "gets the request.",
         remedy="correct the properties; if they name files on a shared disk, send the command on a node that has "
         "mounted this disk",
+    ),
+    "type_values_wrong": Message(
+        "resource type {type} cannot use these properties: {reason}",
+        cause="The values have the right kind, but not the form that the type needs.",
+        remedy="correct the properties",
     ),
     "handle_kinds_wrong": Message(
         "handle_kinds of the resource type is {given}",
