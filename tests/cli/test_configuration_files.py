@@ -278,7 +278,7 @@ def test_the_advice_for_a_missing_property_works_with_a_file(files: Files) -> No
     text = text.replace("ip_address", "ip_address, properties: {address: 127.0.1.60}")
     text = text.replace("any", "any, secrets: [password]")
     assert "red: added" in files.apply(text, "--preview", *files.secret("red/password", "hunter2"))
-    told = files.apply(text, "--preview")
+    told = files.apply(text, "--preview", "--json")
     assert "quorate resource set red --secret-file password=FILE" in told, told
 
 

@@ -210,7 +210,8 @@ def _obstacles(
         state = fact.resources.get(resource.id) if fact is not None else None
         if state is not None and state.awaits_check:
             sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
-            remedies.append(f"wait until resource {resource.name} has started; {step_to_correct_check(resource)}")
+            otherwise = step_to_correct_check(resource, state)
+            remedies.append(f"wait until resource {resource.name} has started; {otherwise}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
         if state is not None and state.is_spare:

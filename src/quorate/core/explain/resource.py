@@ -102,7 +102,9 @@ def _why(
         sentences.append(f"on {with_kind(owner)}, the resource {state_words(state.working_state)}{detail}")
     if state is not None and (words := check_words(resource, state)):
         sentences.append(f"the health check {resource.health_check} {words}")
-        remedies += [step_to_correct_check(resource, state)] if state.awaits_check or check_warnings(resource, state) else []
+        remedies += (
+            [step_to_correct_check(resource, state)] if state.awaits_check or check_warnings(resource, state) else []
+        )
     if state is not None and state.state == "unable_to_stop":
         remedies.append(
             f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds"
