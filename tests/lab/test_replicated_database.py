@@ -114,6 +114,45 @@ def test_new_primary_goes_on_alone_if_no_replica_can_follow_it(scenario: Scenari
     trial.wait_for_replicas()
 
 
+def shell_on(scenario: Scenario, node: object, command: str) -> str:
+    """Return the output of a command, which must succeed."""
+    end = backends.run(scenario.lab.backend, scenario.lab.machine(str(node)), ("sh", "-c", command), capture=True)
+    assert end.returncode == 0, end.stderr
+    return end.stdout
+
+
+def answer_of(scenario: Scenario, node: object, statement: str) -> str:
+    """Return what the server on a node answers, also if it is an error."""
+    return shell_on(scenario, node, f'ADDRESS=127.0.0.1; {PSQL} "{statement}" 2>&1 || true')
+
+
+def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    former = primary_of(scenario)
+    scenario.cli(1, "group", "offline", "db", "--wait")
+    shell_on(scenario, former, f"cp -a {DISK}/data {DISK}/old")
+    scenario.cli(1, "group", "online", "db", "--wait")
+    assert answer_of(scenario, former, "CREATE TABLE later AS SELECT 'arrived'") == ""
+    scenario.cli(1, "group", "offline", "db", "--wait")
+    shell_on(scenario, former, f"mv {DISK}/data {DISK}/new && mv {DISK}/old {DISK}/data")
+    scenario.cli(1, "group", "online", "db")
+    scenario.until("the database is online", lambda: primary_of(scenario) is not None, 50.0)
+    assert answer_of(scenario, primary_of(scenario), "TABLE later") == "arrived\n"
+    trial.wait_for_replicas()
+
+
+@pytest.mark.soak
+def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    node = "node2" if primary_of(scenario) != "node2" else "node3"
+    assert answer_of(scenario, node, "SELECT pg_promote(false)") == "t\n"
+    assert answer_of(scenario, primary_of(scenario), "SELECT pg_sleep(2); CREATE TABLE afterwards AS SELECT 1") == "\n"
+    scenario.until(f"{node} follows", lambda: answer_of(scenario, node, "TABLE afterwards") == "1\n", 50.0)
+    trial.wait_for_replicas()
+
+
 def primary_of(scenario: Scenario) -> object:
     """Return the node on which the database is online; None if it is online nowhere."""
     group = scenario.ask("group", "show", "db")

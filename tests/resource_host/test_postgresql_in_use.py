@@ -23,10 +23,14 @@ from real_nodes.postgresql_replicas import (
     watch_until,
 )
 
+from quorate.model.resources.properties import check_value
+from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.members import without_backlog
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.server import PROGRAMS
-from quorate.sdk.replicated_type import ReplicaPosition
+from quorate.resources.redis import manifest as redis
+from quorate.sdk.replicated_type import Promotion, ReplicaPosition
+from quorate.sdk.resource_type import CannotComeOnlineHere
 
 pytestmark = pytest.mark.root
 
@@ -183,6 +187,69 @@ async def test_alter_system_cannot_end_the_replication(replicas: Replicas) -> No
     await ask(1, "ALTER DATABASE template1 RESET ALL")
     await first.followers()
     assert first.problem() == ""
+
+
+@pytest.mark.parametrize("ended_cleanly", [True, False])
+async def test_older_copy_of_the_data_does_not_start_as_primary(replicas: Replicas, *, ended_cleanly: bool) -> None:
+    first, data, old = replicas[1], replicas.folder / "n1", replicas.folder / "old"
+    await first.create()
+    await replicas.promote(1, 1)
+    reached = await position_of(first)
+    await (first.offline() if ended_cleanly else first.terminate())
+    await execute("cp", "-a", str(data), str(old))
+    first.promotion = Promotion(1, (), 0, reached.order)
+    await first.online()
+    await ask(1, "CREATE TABLE later AS SELECT 'arrived'")
+    await first.offline()
+    first.promotion = Promotion(1, (), 0, (await position_of(first)).order)
+    new = data.rename(replicas.folder / "new")
+    old.rename(data)
+    with pytest.raises(CannotComeOnlineHere, match="older"):
+        await first.online()
+    await first.terminate()
+    assert await first.fits() == ended_cleanly, "a recovery writes entries that the real log does not have"
+    data.rename(old)
+    new.rename(data)
+    await first.online()
+    assert await ask(1, "TABLE later") == "arrived\n"
+
+
+async def test_replica_that_was_promoted_by_hand_never_answers_and_gets_a_new_copy(replicas: Replicas) -> None:
+    second, third = replicas[2], replicas[3]
+    await replicas.start(2, 3)
+    for node in (2, 3):
+        await replicas[node].stand_by(at(1))
+        await watch_until(replicas[node], node, "SELECT 'admitted'", "admitted")
+        assert await ask(node, "SELECT pg_promote()") == "t\n"
+    await ask(3, "SET synchronous_commit = local; CREATE TABLE by_hand ()")
+    assert await second.position() is None
+    assert "psql: error" in await ask(2, "SELECT 1")
+    assert "promoted" in second.problem()
+    await third.terminate()  # before anybody has noticed it; its timeline would win a choice
+    for replica in (second, third):
+        await replica.seal()
+        assert await replica.position() is None
+        assert not await replica.fits()
+    await third.rebuild(at(1))
+    await third.stand_by(at(1))
+    await watch_until(third, 3, "TABLE by_hand", "does not exist")
+    await second.create()  # a new resource can take over such data
+    await replicas.promote(2, 2)
+
+    # An older copy can also be one of a standby.
+    await third.offline()
+    await ask(1, "SET synchronous_commit = local; CREATE TABLE later ()")
+    third.promotion = Promotion(3, (), 0, (await position_of(replicas[1])).order)
+    with pytest.raises(CannotComeOnlineHere, match="older"):
+        await third.online()
+
+
+def test_setting_with_several_lines_is_refused() -> None:
+    for manifest in (MANIFEST, redis.MANIFEST):
+        (settings,) = (one for one in manifest.properties if one.name == "settings")
+        assert check_value(settings, ["a=1", "b=2"], "settings") == []
+        for text in ("a=1\nb=2", "a=1\n", "a\rb=2"):
+            assert [problem.code for problem in check_value(settings, [text], "settings")] == ["property_form"]
 
 
 async def archive_everything(primary: Postgresql, node: int, folder: Path) -> None:

@@ -382,7 +382,7 @@ class Instance:
         await call_type(self._type.offline)
         self._delete_start_note()
         if self.replica is not None:
-            self.replica.ended()
+            await self.replica.stopped()
         # The node may stop as soon as the resource is reported as offline, so the sentinel must know it before.
         await self._resource_host.release_other_changes(self)
 

@@ -16,7 +16,7 @@ from typing import Final, Protocol
 from quorate.files.paths import write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.resource_host.type_calls import TypeCalls
-from quorate.resource_host.type_code import readable
+from quorate.resource_host.type_code import call_type, readable
 from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicatedType
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
@@ -103,6 +103,22 @@ class HostedReplica:
         position = await self._type.position()
         self._setting, self._since = (promotion.members, promotion.copies), position.order if position else ()
         self._changed.set()
+
+    async def stopped(self) -> None:
+        """Note that the primary was stopped, and report its last position.
+
+        That must happen before the resource counts as offline, because people may replace the data from then on.
+        """
+        self.ended()
+        try:
+            position = await call_type(self._type.position)
+        except Exception as problem:  # noqa: BLE001 - a type may raise anything
+            self._host.replica_failed("position", problem)
+            return
+        if position is not None and self._last_report is not None:
+            last = replace(self._last_report, data=position.data, position=position.order, since=None, followers={})
+            self._last_report = last
+            self._host.report_replica(last)
 
     def ended(self) -> None:
         """Note that nothing of the replica runs any more."""

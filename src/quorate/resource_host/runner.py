@@ -358,7 +358,7 @@ class Runner:
                     return
                 instance.token, given = command.token, command.promotion
                 if given is not None:
-                    instance.promotion = Promotion(given.generation, given.members, given.copies)
+                    instance.promotion = Promotion(given.generation, given.members, given.copies, given.reached)
                 instance.handle_event(phases.OnlineWanted())
             case channel.Offline():
                 instance.token = command.token

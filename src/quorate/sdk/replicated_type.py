@@ -47,6 +47,9 @@ class Promotion(msgspec.Struct, frozen=True):
     """The names of the nodes of which `copies` must have a change before the primary acknowledges it."""
     copies: int
     """How many of the members must have each change. If 0, the primary acknowledges changes that only it has."""
+    reached: tuple[int, ...] = ()
+    """The highest position that this replica has reported. If it has less, somebody has put an older copy in its place.
+    A type that loses no acknowledged change must then raise `CannotComeOnlineHere` in `online`."""
 
 
 class ReplicaPosition(msgspec.Struct, frozen=True):

@@ -165,6 +165,7 @@ class Promotion(msgspec.Struct, frozen=True):
     generation: int
     members: tuple[str, ...]
     copies: int
+    reached: tuple[int, ...] = ()
 
 
 class Online(_Message, frozen=True, tag="online"):

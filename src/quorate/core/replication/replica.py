@@ -91,6 +91,8 @@ class Promotion(LocalValue, kw_only=True):
 
     generation: int
     setting: Setting
+    reached: Position = ()
+    """The highest position that the replica has reported. Its data can have been replaced since the last report."""
 
 
 ReplicaStep = Seal | Follow | NoteIncomplete | NoteComplete | Rebuild

@@ -52,6 +52,8 @@ class PropertyForm(enum.Enum):
     ABSOLUTE_PATH = "absolute_path"
     COMMAND_LINE = "command_line"
     ENVIRONMENT = "environment"
+    SETTING = "setting"
+    """NAME=value for one line of a configuration file."""
     HEALTH_CHECK = "health_check"
     NETWORK = "network"
     """A network or an address, such as 192.0.2.0/24 or 192.0.2.7."""
@@ -155,6 +157,7 @@ _FORM_WORDS: Final = {
     PropertyForm.ABSOLUTE_PATH: "an absolute path",
     PropertyForm.COMMAND_LINE: "a command in which every quotation mark is closed",
     PropertyForm.ENVIRONMENT: "text of the form NAME=value",
+    PropertyForm.SETTING: "one line of the form NAME=value (commas separate several settings)",
     PropertyForm.HEALTH_CHECK: "http://ADDRESS:PORT/PATH, https://…, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS",
     PropertyForm.DNS_NAME: "a DNS name, such as www.example.com (letters, digits and . _ -)",
     PropertyForm.NETWORK: "an address or a network, such as 192.0.2.7 or 192.0.2.0/24",
@@ -232,6 +235,8 @@ def _has_form(form: PropertyForm, text: str) -> bool:
                 return False
         case PropertyForm.ENVIRONMENT:
             return text.find("=") > 0
+        case PropertyForm.SETTING:
+            return text.find("=") > 0 and text.splitlines() == [text]
         case PropertyForm.HEALTH_CHECK:
             return read_health_check(text) is not None
         case PropertyForm.DNS_NAME:

@@ -226,7 +226,7 @@ class HostConnection:
         if given is None:
             return None
         members = tuple(self._node_name(node) for node in given.setting.members)
-        return channel.Promotion(given.generation, members, given.setting.copies)
+        return channel.Promotion(given.generation, members, given.setting.copies, given.reached)
 
     def open(self, spec: ResourceSpec) -> None:
         """Tell the host to prepare a replicated resource, so that it reports what its replica has."""

@@ -78,7 +78,7 @@ class Copies:
         """
         found = await self._folders.look(self._server.settings)
         source = connection(primary, self._server.settings, str(self._folders.run), COPY_SESSION)
-        if found.usable:
+        if found.usable or found.has_diverged:
             await self._require_same_database(primary)
         try:
             # pg_rewind finds a new generation only after the first checkpoint of the primary.
@@ -86,7 +86,7 @@ class Copies:
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not answer: {problem}") from problem
         await self._folders.begin_copy(self._server.settings)
-        reason = await self._rewind(source) if found.usable else "there was no complete copy"
+        reason = await self._rewind(source) if found.usable else "there was no usable copy"
         if reason:
             self._context.log(f"getting a full copy from {primary.node}: {reason}")
             await self._copy(primary, source)

@@ -18,7 +18,7 @@ from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.paths import flush_folder, locate_file, read_start, write_file
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.server import VERSION
+from quorate.resources.postgresql.server import STANDBY_MARK, VERSION
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 T = TypeVar("T")
@@ -39,11 +39,13 @@ class DataFolder(LocalValue, kw_only=True):
     """The version of PostgreSQL that made the data. Empty if there are no data."""
     is_complete: bool = True
     """False if the data were being created or copied, and that did not end."""
+    has_diverged: bool = False
+    """True if the data have changes that no primary of the cluster has made, for example after `pg_promote`."""
 
     @property
     def usable(self) -> bool:
         """Return True if PostgreSQL can start with these data."""
-        return self.version == VERSION and self.is_complete
+        return self.version == VERSION and self.is_complete and not self.has_diverged
 
 
 class Folders:
@@ -58,12 +60,27 @@ class Folders:
         """Return what the data folder contains. Raise CannotComeOnlineHere if its data have another version."""
 
         def work() -> DataFolder:
-            return DataFolder(version=data_version(settings), is_complete=not _note(settings).exists())
+            version, is_complete = data_version(settings), not _note(settings).exists()
+            mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARK, "standby.signal"))
+            return DataFolder(
+                version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
+            )
 
         found = await self._run(work)
         if found.version not in {"", VERSION}:
             raise CannotComeOnlineHere(wrong_version(settings, found.version))
         return found
+
+    async def require_usable(self, settings: Settings) -> None:
+        """Raise CannotComeOnlineHere if PostgreSQL must not start with the data."""
+        found = await self.look(settings)
+        if found.has_diverged:
+            raise CannotComeOnlineHere(
+                f"the database in {settings.data_folder} was promoted by hand, or is an older copy that was started; "
+                "it gets a new copy from the primary"
+            )
+        if not found.usable:
+            raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
 
     async def has_database(self, settings: Settings) -> bool:
         """Return True if the data folder has a database, unless it is an unfinished copy of this resource."""

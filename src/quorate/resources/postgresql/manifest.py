@@ -25,7 +25,8 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             default="/var/lib/postgresql/15/quorate",
-            words="folder with the data, on a disk of each node; data of PostgreSQL 15 that exist there are used",
+            words="folder with the data, on a disk of each node; data of PostgreSQL 15 that exist there are used; "
+            "a change moves no data, so take the group offline and move them on every node",
         ),
         PropertyDefinition(
             name="replication_password",
@@ -58,7 +59,7 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="settings",
             kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
+            form=PropertyForm.SETTING,
             default=[],
             words="additional settings of PostgreSQL, each NAME=value",
             reserved_names=tuple(sorted(OWN_SETTINGS)),

@@ -29,18 +29,21 @@ from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.members import Members
 from quorate.resources.postgresql.new_database import create_database
-from quorate.resources.postgresql.server import PROGRAMS, TELLS_TIMELINE, VERSION, Server, replication_password
+from quorate.resources.postgresql.older_copy import check_recovered, older_copy
+from quorate.resources.postgresql.server import (
+    PROGRAMS,
+    STANDBY_MARK,
+    TELLS_TIMELINE,
+    VERSION,
+    Server,
+    replication_password,
+)
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.program_checks import check_program
 from quorate.sdk.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
-from quorate.sdk.resource_type import (
-    CannotComeOnlineAnywhere,
-    CannotComeOnlineHere,
-    ResourceFailed,
-    ResourceProblem,
-)
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
 
 READY_LIMIT_S: Final = 2.0
 """How long `stand_by` waits for the server and for the primary. What takes longer goes on afterwards."""
@@ -51,6 +54,8 @@ THOROUGH_LIMIT_S: Final = 3.0
 With seven waiting programs for each processor, a server needed at most 0.3 s.
 """
 INTERVAL_S: Final = 0.01
+BEFORE_PROMOTION: Final = f'cd "$1" && shift && rm -f {STANDBY_MARK} && for file; do touch "pg_wal/$file"; done'
+"""Also creates the history files of unused timelines. PostgreSQL takes the first number that has no such file."""
 
 
 class Postgresql(ReplicatedType):
@@ -117,6 +122,8 @@ class Postgresql(ReplicatedType):
         """Create an empty database, or use the one that exists in the data folder."""
         await self.terminate()
         settings = self._renew_settings()
+        if (await self._folders.look(settings)).has_diverged:  # a person has chosen these data
+            await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARK}")
         if not (await self._folders.look(settings)).usable:
             await create_database(self.context, self._folders, self._server)
             return
@@ -166,9 +173,7 @@ class Postgresql(ReplicatedType):
 
     async def _start_standby(self) -> None:
         """Start the server so that it follows nobody."""
-        settings = self._renew_settings()
-        if not (await self._folders.look(settings)).usable:
-            raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
+        await self._folders.require_usable(self._renew_settings())
         await self._setting.write()
         await self._server.start(standby=True)
         self._stands_by, self._is_sealed, self._sealed_at = True, True, None
@@ -261,8 +266,9 @@ class Postgresql(ReplicatedType):
 
         A standby that works waits for the primary before it uses changed properties. So a wrong value does not end it.
         """
-        if not (await self._folders.look(self._server.settings)).usable:
-            return "its data are missing"  # PostgreSQL itself notices that only after a minute
+        found = await self._folders.look(self._server.settings)
+        if not found.usable:  # PostgreSQL itself notices missing data only after a minute
+            return "somebody has promoted it" if found.has_diverged else "its data are missing"
         wanted, primary = self.read_settings(Settings), self._followed
         is_changed = self._setting.needs_restart(wanted)
         if is_changed and primary is not None and await self._copies.has_other_properties(primary, wanted):
@@ -323,14 +329,17 @@ class Postgresql(ReplicatedType):
 
         Return the generation of its data.
         """
-        settings = self._renew_settings()
-        if not (await self._folders.look(settings)).usable:
-            raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
+        await self._folders.require_usable(self._renew_settings())
         control = await self._server.control_data()
+        if control.position is not None and control.position.order < promotion.reached:
+            raise older_copy(self._server)
         await self._setting.write()
         was_primary = control.generation == promotion.generation and not control.was_standby
         await self._server.start(standby=not was_primary)
         await wait_with_progress(self.context, "reading the log", self._server.wait_until_ready())
+        if control.position is None:
+            check = check_recovered(self._server, self._log, promotion.reached, standby=not was_primary)
+            await wait_with_progress(self.context, "reading the log", check)
         return control.generation
 
     async def _promote(self, generation: int, former: int) -> int:
@@ -341,10 +350,12 @@ class Postgresql(ReplicatedType):
             raise CannotComeOnlineAnywhere(
                 f"the database has the timeline {former}, so the generation {generation} is too low"
             )
-        if unused := [file_name(number) for number in range(former + 1, generation)]:
-            # PostgreSQL takes the first number that has no such file.
-            folder = f"{self._server.settings.data_folder}/pg_wal"
-            await self._server.run("/bin/sh", "-c", 'cd "$1" && shift && touch "$@"', "sh", folder, *unused)
+        unused = (file_name(number) for number in range(former + 1, generation))
+        end = await self._server.run(
+            "/bin/sh", "-c", BEFORE_PROMOTION, "sh", self._server.settings.data_folder, *unused
+        )
+        if end.exit_code != 0:
+            raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
         salt = hashlib.sha256(self.context.resource_id.encode()).digest()[:16]
         check = password_check(await replication_password(self.context), salt)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas

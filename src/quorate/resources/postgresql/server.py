@@ -35,10 +35,14 @@ START_INTERVAL_S: Final = 0.005
 """The time between two attempts to reach a server that starts."""
 LONGEST_INTERVAL_S: Final = 0.5
 
-START: Final = """data=$1 own=$2 standby=$3 filter=$4 decided=$5; shift 5
+STANDBY_MARK: Final = "quorate.standby"
+"""A file in the data folder of a standby. The type removes it before a promotion, and PostgreSQL removes only its own
+file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
+START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5; shift 5
 cd "$data" || exit
 if [ "$(sed -n 5p postmaster.pid 2>/dev/null)" = "$own" ]; then rm postmaster.pid; fi
-if [ "$standby" ]; then touch standby.signal; fi
+rm -f "$own"/.s.PGSQL.*.lock # it has a process id, too
+if [ "$standby" ]; then touch standby.signal {STANDBY_MARK}; fi
 # Settings of ALTER SYSTEM replace those of the configuration files, also a former primary.
 sed -E -i "$decided" postgresql.auto.conf
 # Left by a promotion that did not happen: the server would look for these generations.

@@ -33,7 +33,8 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             default="/var/lib/redis/quorate",
-            words="folder with the data, on a disk of each node; the user must be able to create it",
+            words="folder with the data, on a disk of each node; the user must be able to create it; "
+            "a change moves no data, so take the group offline and move them on every node",
         ),
         PropertyDefinition(
             name="password",
@@ -60,7 +61,7 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="settings",
             kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
+            form=PropertyForm.SETTING,
             default=[],
             words="additional settings of Redis, each NAME=value, with _ instead of - in the name",
             reserved_names=DECIDED,

@@ -53,6 +53,9 @@ class Replicas:
         self._orders: dict[str, tuple[int, Setting]] = {}
         """The number and the setting of the last order to each primary."""
         self._reported_at: dict[str, float] = {}
+        self._highest: dict[tuple[str, str], Position] = {}
+        """The highest position that a host has reported, by resource and identity of the data. Only some of these
+        reports are written to the database."""
         self._given_up: set[str] = set()
         """Resources whose copy on this node may be deleted, because the database has answered that it is incomplete."""
 
@@ -61,6 +64,7 @@ class Replicas:
         known = self._view.resources.get(resource)
         if known is not None and self._states.get(resource) != state:
             self._states[resource] = state
+            self._highest[resource, state.data] = max(state.position, self._highest.get((resource, state.data), ()))
             self._view.touched.add(known.record.group)
 
     def forget(self, resources: frozenset[str]) -> None:
@@ -76,14 +80,14 @@ class Replicas:
     def promotion(self, spec: ResourceSpec, incarnation: str) -> Promotion | None:
         """Return how the replica begins as primary; None if it must not begin."""
         known, state = self._view.replication.get(spec.id), self._states.get(spec.id)
-        if (
-            known is None
-            or state is None
-            or not may_lead(self._node, known.record, self._fact(spec, state, incarnation))
-            or self._waits_in_vain(known.record, state)  # the record that it goes on alone is written first
-        ):
+        if known is None or state is None:
             return None
-        return Promotion(generation=known.record.generation, setting=known.record.durability[-1].setting)
+        record, fact = known.record, self._fact(spec, state, incarnation)
+        if not may_lead(self._node, record, fact):
+            return None
+        if self._waits_in_vain(record, state):  # the record that it goes on alone is written first
+            return None
+        return Promotion(generation=record.generation, setting=record.durability[-1].setting, reached=fact.highest)
 
     def step(
         self, group: str, now: float, incarnation: str, busy: frozenset[str]
@@ -124,7 +128,10 @@ class Replicas:
                         yield ReplicaOrder(spec, wanted)
                     case _:
                         pass
-            request = self._report(spec, state, incarnation, now, asked=assignment.record.phase == "choose")
+            # The last position of a stopped primary is written at once, so that an older copy is always noticed.
+            is_stopped = assignment.record.owner == self._node and state.in_force is None
+            asked = is_stopped or assignment.record.phase == "choose"
+            request = self._report(spec, state, incarnation, now, asked=asked)
             if request is not None and not written:
                 yield request
 
@@ -249,14 +256,15 @@ class Replicas:
         record = self._view.replication.get(spec.id)
         # A replica that does not know its data yet can follow the primary, which refuses it if the data are others.
         data = state.data or (record.record.data if record is not None and state.complete else "")
-        # A type that acknowledges changes early also loses the newest ones when its node loses power.
-        same = known is not None and known.record.data == data and spec.keeps_acknowledged_changes
+        written = known.record.highest if known is not None and known.record.data == data else ()
+        highest = max(state.position, written, self._highest.get((spec.id, data), ()))
         return ReplicaFact(
             incarnation=incarnation,
             number=state.number,
             data=data,
             position=state.position,
-            highest=max(state.position, known.record.highest) if known is not None and same else state.position,
+            # A type that acknowledges changes early also loses the newest ones when its node loses power.
+            highest=highest if spec.keeps_acknowledged_changes else state.position,
             complete=state.complete,
             has_data=state.complete or state.has_data,
             is_exact=state.is_exact,
