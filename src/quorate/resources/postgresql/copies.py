@@ -12,7 +12,7 @@ from quorate.resources.postgresql.configuration import MAIN, connection, fingerp
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import PROGRAMS, Server, replication_password
+from quorate.resources.postgresql.server import PROGRAMS, STANDBY_MARK, Server, replication_password
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_SESSION, FINGERPRINT
 from quorate.sdk.facilities import CallEnd
@@ -115,7 +115,8 @@ class Copies:
 
     async def end_standby(self) -> None:
         """Let the data of a former standby be those of a primary. The server is stopped. Raise ResourceFailed."""
-        await self._server.run("/bin/rm", "-f", f"{self._server.settings.data_folder}/standby.signal")
+        folder = self._server.settings.data_folder
+        await self._server.run("/bin/rm", "-f", f"{folder}/{STANDBY_MARK}", f"{folder}/standby.signal")
         end = await self._recover()
         if end.exit_code != 0:
             raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
