@@ -13,6 +13,7 @@ from typing import Final
 import pytest
 from promises import check_nothing_lost
 from real_nodes.made_labs import namespaced
+from real_nodes.shared_clusters import SHARED
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
@@ -73,8 +74,9 @@ def scenario(three_machines: Cluster, options: tuple[str, ...]) -> Iterator[Scen
     scenario.cli(1, "resource", "create", "postgres", "--group", "db", "--type", "postgresql", *options)
     scenario.cli(1, "group", "online", "db", "--wait")
     yield scenario
-    for group in ("readers", "db"):
-        scenario.cli(1, "group", "destroy", group, "--yes")
+    if SHARED.kind == "three_machines":  # the long tests have labs of their own, so the shared cluster is gone then
+        for group in ("readers", "db"):
+            scenario.cli(1, "group", "destroy", group, "--yes")
 
 
 def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(scenario: Scenario) -> None:
