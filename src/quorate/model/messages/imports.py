@@ -263,7 +263,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_refused": Message(
         "{name} was not carried over: {why}",
-        cause="The cluster would refuse this agent or unit.",
+        cause="This agent or unit cannot be a resource in Quorate.",
         remedy="add a resource of another type to the file, and let the others depend on it: quorate type list",
     ),
     "import_renamed": Message(
@@ -323,7 +323,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_sync_failback": Message(
         "the instances of group {name} differ in nopreempt or preempt_delay, but a group has one setting",
-        cause="The group returns to a better node if one of its instances did.",
+        cause="The imported group fails back if keepalived let at least one of these instances fail back.",
         remedy="check auto_failback_type and failback_stable_s of the group",
     ),
     "import_track_interface": Message(

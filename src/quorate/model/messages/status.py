@@ -100,8 +100,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "health_check_never_passed": Message(
         "the health check {check} of resource {resource} has never passed: {problem}. Until it passes, it only warns",
-        cause="A new or changed check may be wrong itself, so it restarts and moves nothing before it has passed once. "
-        "The resource may also be still starting.",
+        cause="A new or changed check can be wrong, so it causes no restart or move until it has passed once. "
+        "It also fails while the resource is still starting.",
         remedy="{steps:if the resource works, correct the check: quorate resource set RESOURCE --health-check CHECK}",
     ),
     "health_check_names_old_value": Message(
