@@ -23,7 +23,7 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 LAB = "bench-cold"
 

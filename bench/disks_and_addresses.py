@@ -31,7 +31,7 @@ from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import TrialCluster
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.mounts import HostedMounts
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 LAB = "bench"
 DISK_MS = 500.0

@@ -20,7 +20,7 @@ from statistics import median
 from figures import exit_status, report
 from quorate.adapters.packet_filter import AddressGuard
 from quorate.adapters.process import kernel
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.wire.host_channel import (
     Command,
     Offline,

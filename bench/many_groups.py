@@ -18,7 +18,7 @@ from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.scenario import Scenario
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 LAB = "bench"
 NODES = 3

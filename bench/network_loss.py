@@ -21,8 +21,8 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.probes import store_prober
 from quorate.lab.scenario import Scenario, prefer_own_programs
-from quorate.programs import python_module
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 
 LAB = "network-loss"
 BEFORE_S, AFTER_S = 1.5, 3.0

@@ -23,8 +23,8 @@ from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.node.sentinel.processes import STEADY_S
-from quorate.programs import python_module
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 
 LAB = "bench"
 TAKEOVER_MS = {"default": 2100, "fast": 950}

@@ -36,7 +36,8 @@ from quorate.lab.probes.probing import probing
 from quorate.lab.process_watch import in_background
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.node.config.paths import FilePaths
-from quorate.wire.lease_page import LeaseReader, boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.lease_page import LeaseReader
 
 LAB = "overload"
 SIZES = ("1", "2", "3", "4", "5")

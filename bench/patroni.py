@@ -18,7 +18,7 @@ from other_clusters import LIMIT_S, NODES, machines, pause_at_random, require, r
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import Scenario
 from quorate.resources.postgresql.server import PROGRAMS
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from replicated_database import Database
 
 LAB: Final = "bench-patroni"

@@ -40,7 +40,7 @@ from quorate.lab.plan import LabError, default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.process_watch import ProcessWatch
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 LAB: Final = "drills"
 KINDS: Final = ("owner", "coordinator", "third")

@@ -27,7 +27,7 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.scenario import Scenario
 from quorate.model.resources.properties import PropertyValue
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.wire.host_channel import Online, Open, ReportedState, State, encode, report_decoder
 
 LAB = "programs"

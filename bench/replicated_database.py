@@ -27,8 +27,8 @@ from quorate.lab.probes import database_prober
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.resources.postgresql.server import PROGRAMS
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 LAB: Final = "bench-database"
 ADDRESS: Final = "10.77.9.100"

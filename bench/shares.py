@@ -24,7 +24,7 @@ from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.lab.shared_disks import SharedDisks, path
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 LAB: Final = "bench-shares"
 GROUP: Final = "files"

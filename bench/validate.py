@@ -13,7 +13,7 @@ from quorate.lab.plan import default_folder
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
 from quorate.node.validation.conversation import run_command
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 LAB = "bench-validate"
 TARGET_S = 30.0

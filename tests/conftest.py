@@ -18,7 +18,7 @@ from hypothesis import settings
 from pages.conformance_report import REPORT, Checklist, markers_of, report_of
 from xdist.scheduler import LoadFileScheduling  # type: ignore[import-untyped]
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 settings.register_profile(
     "quorate",

@@ -16,7 +16,7 @@ from aiosmtpd.smtp import SMTP
 from quorate.adapters.alerts import RealAlertSender
 from quorate.model.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 MESSAGE = AlertMessage(
     id="01K",

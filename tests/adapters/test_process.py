@@ -20,7 +20,8 @@ from user_folders import USER, Folders
 from quorate.adapters.process.launcher import ContainedProcess, Exit, Launch, Launcher
 from quorate.adapters.process.output import MAX_LINES, PERIOD_S, Output
 from quorate.adapters.process.sandbox import LaunchFailed
-from quorate.wire.lease_page import LeaseWriter, boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.lease_page import LeaseWriter
 
 
 def launch(*arguments: str, **rest: object) -> Launch:

@@ -23,8 +23,8 @@ from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.incident import PhaseDurations
+from quorate.runtime.clock import boot_time_s
 from quorate.schema.groups import MaintenanceRequest
-from quorate.wire.lease_page import boot_time_s
 
 ROOT: Final = Path(__file__).parents[2]
 MONITORING: Final = ROOT / "packaging" / "monitoring"

@@ -24,7 +24,7 @@ from quorate.adapters.scsi.commands import Status
 from quorate.adapters.scsi.reservations import Reservations
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.ports.quorum_storage import ClaimRefused, Control, Progress, StorageLost
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
 

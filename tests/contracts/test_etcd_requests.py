@@ -50,7 +50,7 @@ from quorate.adapters.etcd.messages import (
     WatchResponse,
 )
 from quorate.adapters.etcd.protobuf import encode
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 Shown = TypeVar("Shown")
 

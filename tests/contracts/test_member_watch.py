@@ -21,7 +21,7 @@ from quorate.model.records import Put
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.member_health import COMPARE_SOON_S, QUIET_INTERVAL_S, MemberHealthTask
 from quorate.node.etcd.port_check import PortCheck
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = pytest.mark.etcd
 

@@ -14,7 +14,7 @@ from decisions.group_stage import GroupStage
 from quorate.core.placement.filters import allowed_nodes, incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import STOPPED_STATES, Assignment, wants_online
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 
 class Checked(GroupStage):

@@ -14,8 +14,8 @@ from typing import Any, ClassVar
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest
+from quorate.runtime.overriding import override
 from quorate.sdk.misbehaving import WellBehaved
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 MEBIBYTE = 1 << 20

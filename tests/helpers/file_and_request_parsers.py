@@ -57,8 +57,8 @@ from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
 from quorate.ports.store import Compacted
 from quorate.resources.generic_application import PID_FILE_BYTES
 from quorate.resources.stray_process import find_stray
+from quorate.runtime.overriding import override
 from quorate.schema.problems import ProblemDocument
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 T = TypeVar("T")

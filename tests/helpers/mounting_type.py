@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from quorate.model.resources.resource_type import Manifest
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import ResourceType
 
 MOUNT_POINT_ENVIRONMENT = "QUORATE_TEST_MOUNT_POINT"

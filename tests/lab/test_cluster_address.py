@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from real_nodes.under_watch import Cluster, under_watch
 
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 

@@ -21,7 +21,7 @@ from quorate.adapters.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")

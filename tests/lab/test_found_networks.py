@@ -10,7 +10,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 from quorate.lab.plan import LabError
 from quorate.lab.process_watch import group_processes
 from quorate.lab.scenario import GROUP
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")

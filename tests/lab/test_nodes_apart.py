@@ -21,7 +21,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import Recipe
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import PROGRAM
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 

@@ -15,7 +15,7 @@ from test_loopback_cluster import sleepers
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = pytest.mark.etcd
 

@@ -11,8 +11,8 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
 from quorate.lab.process_watch import group_processes
 from quorate.lab.scenario import GROUP
-from quorate.programs import python_module
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 

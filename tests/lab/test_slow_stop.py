@@ -15,7 +15,7 @@ from quorate.lab.cluster_start import Recipe
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.etcd
 

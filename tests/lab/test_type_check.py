@@ -12,7 +12,7 @@ from in_soak import first
 from real_nodes.host_under_test import require_root
 
 from quorate.lab.plan import FOLDER_ENVIRONMENT
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 pytestmark = pytest.mark.root
 

@@ -11,7 +11,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 from quorate.lab import outages
 from quorate.lab.overload import NodeLogs, busy_programs
 from quorate.lab.process_watch import group_processes
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 

@@ -18,7 +18,7 @@ from quorate.lab.scenario import PROGRAM
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
 from quorate.node.validation.conversation import run_command
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 FIREWALL = """table inet firewall {
   chain arriving {

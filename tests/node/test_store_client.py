@@ -31,9 +31,9 @@ from quorate.node import store_client as store_link
 from quorate.node.store_client import PrefixedStore, carry_out
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
 from quorate.ports.store_memory import Fault, MemoryStore
-from quorate.sdk.overriding import override
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
-from quorate.wire.lease_page import boot_time_s
 
 READ = ReadRequest("renew", ("member/1",))
 HASTY = replace(FAST, store_election_s=0.001)

@@ -20,7 +20,7 @@ from quorate.resource_host import phases
 from quorate.resource_host.context import InstanceContext
 from quorate.resource_host.instance import Instance
 from quorate.resources.generic_application import GenericApplication
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceType
 from quorate.wire.host_channel import ControlAnswer, OfflineReason, Open, ReportedState
 

@@ -30,6 +30,7 @@ from quorate.adapters.process.output import MAX_LINES
 from quorate.adapters.sealing import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import resource_binding
+from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import ProcessHolding
 from quorate.wire.host_channel import (
     EXIT_DEADLOCK,
@@ -49,7 +50,7 @@ from quorate.wire.host_channel import (
     State,
     Terminate,
 )
-from quorate.wire.lease_page import LeaseWriter, boot_time_s
+from quorate.wire.lease_page import LeaseWriter
 
 # The shell leaves its process group, its session and its parent. Only containment still reaches the children.
 DAEMONISES = "sh -c 'setsid sh -c \"sleep 86401 & sleep 86402 &\" & sleep 86403'"

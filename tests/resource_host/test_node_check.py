@@ -17,9 +17,9 @@ from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.node.service.node_checks import NodeChecks
-from quorate.programs import python_module
 from quorate.resources import find_manifest
 from quorate.resources.own_types import types_folder
+from quorate.runtime.own_programs import python_module
 
 __all__ = ["cable"]
 

@@ -16,7 +16,7 @@ from own_user import OWN_USER
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, open_program, require_root
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.wire.host_channel import (
     LogRecord,
     Offline,

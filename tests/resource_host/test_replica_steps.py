@@ -14,7 +14,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resource_host import phases
 from quorate.resource_host.instance import Instance
 from quorate.resource_host.replica import Remembered
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.wire.host_channel import Open, ReplicaStep
 

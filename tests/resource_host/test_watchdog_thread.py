@@ -14,7 +14,8 @@ import pytest
 
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.watchdog_thread import SLEEP_LIMIT_S, WatchdogThread
-from quorate.wire.lease_page import LeaseReader, LeaseWriter, boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
 NOW_S = 1000.0
 LONG_S = NOW_S + 60.0

@@ -26,10 +26,10 @@ from quorate.resources.generic_script import GenericScript
 from quorate.resources.ip_address import IpAddress
 from quorate.resources.postgresql import manifest as postgresql
 from quorate.resources.redis import manifest as redis
+from quorate.runtime.overriding import override
 from quorate.sdk import testing
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.misbehaving import RaisesOnline, WellBehaved
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 from quorate.sdk.testing import ConformanceFailure, check_conformance, run_calls
 

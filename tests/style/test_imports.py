@@ -78,6 +78,7 @@ SENTINEL = [
     "wire.sentinel_channel",
     "wire.holdings",
     "wire.lease_page",
+    "runtime.clock",
     "adapters.packet_filter",
 ]
 """The modules of the sentinel (design section 2). Their own imports also belong to it."""
@@ -147,4 +148,4 @@ def test_python_modules_are_started_only_by_the_module_programs() -> None:
     """
     source = Path(quorate.__file__).parent
     starts = [str(path.relative_to(source)) for path in source.rglob("*.py") if '"-m"' in path.read_text()]
-    assert starts == ["programs.py"]
+    assert starts == ["runtime/own_programs.py"]

@@ -21,7 +21,7 @@ from quorate.model.topology import InterfaceState, NetworkState
 from quorate.node.config.settings import RANGES, Settings
 from quorate.node.processor_priority import NICE, OUT_OF_MEMORY_SCORE
 from quorate.node.sentinel.processor_groups import NODE_WEIGHT
-from quorate.programs import RESTART_STATUS
+from quorate.runtime.own_programs import RESTART_STATUS
 from quorate.schema.objects import NodeState
 from quorate.schema.resources import RunState
 from quorate.schema.tokens import TokenState

@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import encode
 from quorate.ports.alerts import AlertMessage
+from quorate.runtime.threads import in_thread
 
 LIMIT_S: Final = 25.0
 """The longest time for one message, in seconds."""
@@ -33,7 +34,7 @@ class RealAlertSender:
             async with asyncio.timeout(LIMIT_S + 5):
                 match receiver.way:
                     case "mail":
-                        return await asyncio.to_thread(_send_mail, receiver, secrets, message)
+                        return await in_thread(_send_mail, receiver, secrets, message)
                     case "webhook":
                         return await _call_webhook(receiver, secrets, message)
                     case "command":

@@ -50,6 +50,7 @@ from quorate.control.queries.stale_data import SILENT_S
 from quorate.model.base import Value, decode, encode, encode_all_fields, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
+from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.objects import AsOf
 from quorate.schema.previews import Preview
@@ -137,9 +138,7 @@ def _make_endpoint(
         # A thread reads and writes large bodies, because the event loop must not stop: a service without progress is
         # killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
-        body = (
-            await asyncio.to_thread(read_body, data, route.input_type) if large else read_body(data, route.input_type)
-        )
+        body = await in_thread(read_body, data, route.input_type) if large else read_body(data, route.input_type)
         ask = _make_ask(forwarder, forwarded_author or caller.name)
         call = Call(context, caller, request.path_params, request.query_params, body, forwarded_author, ask)
 
@@ -158,7 +157,7 @@ def _make_endpoint(
         if text_width is not None:
             return _mark_outdated(context, PlainTextResponse(await text_of(answer, text_width), headers=_NOT_STORED))
         pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed
-        content = await asyncio.to_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
+        content = await in_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
         return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
     return endpoint
@@ -319,7 +318,7 @@ def _metrics_endpoint(context: EventContext) -> Endpoint:
 
 async def _openapi_response(request: Request) -> Response:
     require_role(caller_of(request), Role.VIEWER)
-    return _json_response(await asyncio.to_thread(_openapi_description), 200)
+    return _json_response(await in_thread(_openapi_description), 200)
 
 
 def _openapi_description() -> bytes:

@@ -15,6 +15,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
 from quorate.model.resources.units import unit_of
+from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
 
 FIRST_ANSWER_LIMIT_S: Final = 2.0
@@ -29,7 +30,7 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
     Nothing is changed. Only the nodes that are up are asked.
     """
     context, request = call.context, call.body
-    await asyncio.to_thread(context.types.why_unusable, request.type)  # reads the type again
+    await in_thread(context.types.why_unusable, request.type)  # reads the type again
     question, asked = checks.question_about(context, request)
 
     async def ask(node: NodeSpec) -> NodeAnswer | None:

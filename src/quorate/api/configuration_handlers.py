@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -18,6 +17,7 @@ from quorate.control.execution.read_context import ReadContext, as_of, copy_cont
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
+from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest, ConfigurationText
@@ -53,11 +53,11 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
 
 async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDifference:
     """Return the differences between the cluster and a configuration file."""
-    wanted, content = await asyncio.to_thread(read_configuration, call.body.text)
+    wanted, content = await in_thread(read_configuration, call.body.text)
     if content.problems:
         raise Refused(_with_lines(content, content.problems))
     context = copy_context(call.context)
-    objects, problems = await asyncio.to_thread(compare_configuration, context.view, wanted, call.step_context())
+    objects, problems = await in_thread(compare_configuration, context.view, wanted, call.step_context())
     return ConfigurationDifference(as_of=as_of(context), objects=objects, problems=_with_lines(content, problems))
 
 
@@ -66,11 +66,11 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     if call.made is not None:
         return await call.run_change(_use_once(Change((), (), call.made.answer)))
     context = call.context
-    wanted, content = await asyncio.to_thread(read_configuration, call.body.text)
+    wanted, content = await in_thread(read_configuration, call.body.text)
     objections = dict[str, Sequence[Problem]]()
     if not call.flag("ignore_agent"):
         view = copy_context(context).view
-        objections = await asyncio.to_thread(objections_of_types, view, wanted, context.types)
+        objections = await in_thread(objections_of_types, view, wanted, context.types)
         for name, entry in ((n, e) for group in wanted.groups.values() for n, e in group.resources.items()):
             if name in objections:
                 new = CanRunRequest(type=entry.type, possible_owners=entry.possible_owners)
@@ -97,7 +97,7 @@ async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: Fil
     """
     view = copy_context(call.context).view
     try:
-        change = await asyncio.to_thread(apply_configuration, view, given, call.change_context())
+        change = await in_thread(apply_configuration, view, given, call.change_context())
     except Refused as refused:
         raise Refused(_with_lines(content, (*content.problems, *refused.problems))) from refused
     if content.problems:

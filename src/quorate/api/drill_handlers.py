@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-
 from quorate.api.call import Call
 from quorate.control.nodes import drills
 from quorate.control.queries.local_time import decision_time_at
 from quorate.core.drills import objections
 from quorate.model.problems import Problem, Refused
+from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import NewDrill
 
@@ -36,4 +35,4 @@ async def _objections(call: Call[NewDrill]) -> list[Problem]:
     context = call.context
     present, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.requested_drill(present, call.body, call.change_context())
-    return await asyncio.to_thread(objections, present, drill, decision_time_at(present, wall_s, {}))
+    return await in_thread(objections, present, drill, decision_time_at(present, wall_s, {}))

@@ -17,7 +17,7 @@ from quorate.core.network.paths import PathState, best_networks_first
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.wire.certificate import public_key_hash
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"

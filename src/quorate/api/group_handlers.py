@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 
 from quorate.api.call import Call, NoInput, always_met, one_change
@@ -23,6 +22,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.probation import check_id_of
+from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import question_about
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
@@ -131,10 +131,10 @@ def _destroyed(done: ChangeResult) -> ChangeResponse:
 async def create_resource(call: Call[NewResource]) -> ChangeResponse:
     """Create a resource in a group."""
     types, new = call.context.types, call.body
-    await asyncio.to_thread(types.why_unusable, new.type)  # reads the type again
+    await in_thread(types.why_unusable, new.type)  # reads the type again
     objections: Sequence[Problem] = ()
     if not call.flag("ignore_agent"):
-        objections = await asyncio.to_thread(
+        objections = await in_thread(
             resource_definition.objections_of_type, types, new.name, new.type, new.properties, None
         )
         objections = await objections_of_nodes(call, question_about(new), objections)
@@ -152,7 +152,7 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
     view, objections = call.context.view, list[Problem]()
     present = find_resource(view, call.name, [])
     if present is not None and call.body.properties and not call.flag("ignore_agent"):
-        objections = await asyncio.to_thread(
+        objections = await in_thread(
             resource_definition.objections_of_type,
             *(call.context.types, present.name, present.type, call.body.properties, present),
         )
@@ -175,9 +175,7 @@ async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
     """Set properties of several objects at once, or change nothing."""
     objections = dict[str, list[Problem]]()
     if not call.flag("ignore_agent"):
-        objections = await asyncio.to_thread(
-            several.objections_of_types, call.context.view, call.context.types, call.body
-        )
+        objections = await in_thread(several.objections_of_types, call.context.view, call.context.types, call.body)
     return await call.run_change(
         lambda view, change_context: several.set_properties(view, call.body, change_context, objections=objections)
     )
@@ -186,9 +184,9 @@ async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
 async def list_types(call: Call[NoInput]) -> TypeList:
     """List the resource types of this node. With `text`, list every type whose name contains this text."""
     view, types = call.context.view, call.context.types
-    return await asyncio.to_thread(resource_types.list_types, view, types, call.query.get("text", ""))
+    return await in_thread(resource_types.list_types, view, types, call.query.get("text", ""))
 
 
 async def show_type(call: Call[NoInput]) -> TypeView:
     """Show the properties of a resource type of this node."""
-    return await asyncio.to_thread(resource_types.show_type, call.context.view, call.context.types, call.name)
+    return await in_thread(resource_types.show_type, call.context.view, call.context.types, call.name)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 from quorate.api.call import Call, NoInput, always_met
 from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
@@ -24,6 +22,7 @@ from quorate.model.common_properties import find_common
 from quorate.model.common_properties.cluster import ADDRESS
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS
+from quorate.runtime.threads import in_thread
 from quorate.schema import objects as views
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange
@@ -130,7 +129,7 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
     `kind` selects a class of objects, and `object` selects one object.
     """
     types = call.context.types
-    await asyncio.to_thread(lambda: [types.find(name) for name in types.names()])  # some types take seconds
+    await in_thread(lambda: [types.find(name) for name in types.names()])  # some types take seconds
     return properties.list_properties(call.context, call.query.get("kind", ""), call.query.get("object", ""))
 
 

@@ -22,7 +22,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from quorate.api.strangers import UnidentifiedConnections
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.wire.certificate import public_key_hash
 
 STRANGER_LIMIT_S: Final = 10.0

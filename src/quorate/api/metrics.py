@@ -13,8 +13,8 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import ReadContext, run_in_thread
 from quorate.control.queries.cluster_metrics import cluster_metrics, describes_cluster
 from quorate.control.queries.node_metrics import node_metrics
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 CONTENT_TYPE: Final = CONTENT_TYPE_PLAIN_0_0_4
 

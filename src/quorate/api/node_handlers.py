@@ -18,6 +18,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
+from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.cluster import KeysAnswer
 from quorate.schema.networks import NodePaths, PathMatrix
@@ -30,7 +31,7 @@ async def shared_keys(call: Call[NoInput]) -> KeysAnswer:
     If the calling node was evicted, tell it that it was evicted, and return no keys.
     """
     if call.caller.is_node:
-        return KeysAnswer(held=await asyncio.to_thread(call.context.signer.shared_keys))
+        return KeysAnswer(held=await in_thread(call.context.signer.shared_keys))
     return KeysAnswer(evicted=replacing_keys.find_evicted_node(call.context.view, call.caller.key))
 
 

@@ -21,8 +21,8 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.shown_text import counted
+from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
-from quorate.sdk.overriding import override
 
 MAX_CHANGES: Final = 100
 """The database allows 2,048 operations in a transaction."""

@@ -27,6 +27,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.records import Put, guard
 from quorate.model.sessions import Password, SignedIn
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInAnswer, SignInRequest
 
 BEARER: Final = "Bearer "
@@ -129,7 +130,7 @@ class SignIns:
                 self._demand_patience(failures)  # others from the same address have failed meanwhile
                 known = self._context.view.passwords.get(request.name.casefold())
                 expected = known.record.hash if known is not None else NOBODYS_HASH
-                is_right = await asyncio.to_thread(is_password, request.password, expected)
+                is_right = await in_thread(is_password, request.password, expected)
         finally:
             self._waiting -= 1
         if known is not None and is_right:
@@ -165,7 +166,7 @@ async def hashed(password: str) -> str:
     """Return the hash of a new password. Raises Refused if the password is too short."""
     if len(password) < MIN_PASSWORD:
         raise Refused([error("password_short", where="password", least=MIN_PASSWORD)])
-    return await asyncio.to_thread(hash_password, password)
+    return await in_thread(hash_password, password)
 
 
 def _answer(session: str, begun: SignedIn, *, only_here: bool = False) -> SignInAnswer:

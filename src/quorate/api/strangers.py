@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable, Container
 from typing import Any, Final
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 MAX_UNIDENTIFIED: Final = 128
 MAX_UNIDENTIFIED_PER_SOURCE: Final = 4

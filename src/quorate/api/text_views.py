@@ -9,13 +9,13 @@ the thread slows the event loop down.
 
 from __future__ import annotations
 
-import asyncio
 from typing import Final
 
 from quorate.control.execution.list_part import MAX_LIMIT
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quoted
+from quorate.runtime.threads import in_thread
 
 MAX_OBJECTS: Final = 500
 """The largest number of groups or resources in a list that is returned as text."""
@@ -51,7 +51,7 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
 
 async def text_of(value: Value, width: int) -> str:
     """Return a view as text. Raise Refused if this view has no form as text, or if the text is too long."""
-    return await asyncio.to_thread(_text_of, value, width)
+    return await in_thread(_text_of, value, width)
 
 
 def _text_of(value: Value, width: int) -> str:

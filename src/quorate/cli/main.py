@@ -16,7 +16,7 @@ import click
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.session import Session
 from quorate.cli.terminal import replace_unprintable_characters, say
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 NOUNS = {
     "validate": ("validate:validate", "Check machines and their networks, before or after they are a cluster."),

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 PROPERTY_OPTIONS = ("--set", "--parameter")
 

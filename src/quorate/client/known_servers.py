@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.client.tls_socket import TlsSocket
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.wire.certificate import public_key_hash
 
 UNKNOWN_KEY: Final = "the saved profile does not know the key of the machine that answers"

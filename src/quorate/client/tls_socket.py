@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import ssl
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 
 class TlsSocket(ssl.SSLSocket):

@@ -22,7 +22,7 @@ from quorate.adapters.process.proc import state_of
 from quorate.lab import commands
 from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import MEMBER_NAME
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 MODULES: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",

@@ -38,7 +38,7 @@ from quorate.lab.plan import (
     parse_networks,
 )
 from quorate.node.hardening import lock_in_time
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 LOCK_LIMIT_S: Final = 10.0
 OTHERS: Final = "others"

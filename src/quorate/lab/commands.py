@@ -27,7 +27,7 @@ from typing import BinaryIO, Final, NoReturn
 
 from quorate.adapters.process import kernel
 from quorate.model.base import Value, decode, encode
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 PROGRAM: Final = python_module("quorate")
 """The first words of a command that this module can run."""

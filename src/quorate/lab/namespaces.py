@@ -20,7 +20,7 @@ from quorate.lab.commands import ExecutionTarget
 from quorate.lab.ledger import Ledger, Process
 from quorate.lab.plan import HIDDEN, LEDGER_FILE, MACHINE_ENVIRONMENT, SWITCH, LabError, Machine, Plan
 from quorate.lab.switch import Switch
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 _JOIN: Final = 'echo $$ >"$1/cgroup.procs" || exit 125; shift; exec "$@"'
 _EVERYTHING: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")

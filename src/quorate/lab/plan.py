@@ -14,7 +14,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem

@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 AGENT: Final = "fence_lab"
 SOCKET: Final = "power-switch"

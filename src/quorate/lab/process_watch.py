@@ -20,7 +20,7 @@ from typing import Final
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import Machine
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 
 @contextlib.contextmanager

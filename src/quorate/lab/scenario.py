@@ -20,7 +20,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import RUN_LOG
 from quorate.lab.plan import LabError, Machine
 from quorate.lab.process_watch import group_processes
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 ADDRESS = "10.77.9.100"
 PORT = 8080

@@ -21,7 +21,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.ledger import Ledger
 from quorate.lab.plan import LEDGER_FILE, LabError, Machine
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 POINT: Final = "/run/disks"
 """The folder in which every machine sees the disks by their names."""

@@ -25,9 +25,9 @@ from quorate.node.config.identity import Identity, Replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.ports.store import Store
+from quorate.runtime.clock import boot_time_s
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.lease_page import boot_time_s
 
 LONGEST_REST_S: Final = 1.5
 """Seconds after which a regular check is made although the service takes no steps, for example at its start."""

@@ -19,8 +19,8 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 LEVELS: Final = ("trace", "debug", "info", "warning", "error")
 """The levels of log lines, from the most detailed to the most severe.

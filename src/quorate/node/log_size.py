@@ -8,8 +8,8 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 CHECK_INTERVAL_S: Final = 1.0
 QUIET_INTERVAL_S: Final = 4.0

@@ -25,8 +25,9 @@ from quorate.model.records import (
     Write,
 )
 from quorate.ports.store import OutcomeUnknown, Store, StoreAlarm, StoreError
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.telemetry import Durations, Measurements
-from quorate.wire.lease_page import boot_time_s
 
 MANY_ITEMS = 5000
 RETRY_PAUSE_S = 0.02
@@ -58,7 +59,7 @@ class PrefixedStore:
         self._durations["read"].add(boot_time_s() - sent_at)
         # Many keys are processed in a thread, so that the service still shows progress.
         if len(snapshot.items) > MANY_ITEMS:
-            return Snapshot(snapshot.position, await asyncio.to_thread(self._items, snapshot.items))
+            return Snapshot(snapshot.position, await in_thread(self._items, snapshot.items))
         return Snapshot(snapshot.position, self._items(snapshot.items))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:

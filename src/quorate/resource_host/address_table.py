@@ -25,8 +25,8 @@ from quorate.adapters.netlink import (
     RouteSocket,
 )
 from quorate.adapters.packet_filter import AddressGuard, GuardError
+from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
-from quorate.wire.lease_page import boot_time_s
 
 ADDRESS_LIFETIME_S: Final = 10
 """Seconds until the kernel removes an address.

@@ -27,8 +27,8 @@ from quorate.adapters.netlink import (
 )
 from quorate.resource_host.address_table import AddressTable
 from quorate.resource_host.holdings import HoldingsClient
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
-from quorate.sdk.overriding import override
 from quorate.wire.holdings import AddressHolding
 
 ANNOUNCE_INTERVAL_S: Final = 60.0

@@ -8,7 +8,6 @@ the resource host.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
@@ -21,9 +20,10 @@ from quorate.resource_host.calls import CallTable
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.start_notes import StartNotes
 from quorate.resource_host.type_code import Allowance, readable
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Addresses, Processes
 from quorate.sdk.mounts import Mounts
-from quorate.sdk.overriding import override
 from quorate.sdk.reservations import Reservations
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
@@ -143,7 +143,7 @@ class InstanceContext(Context):
         if secret.missing:
             raise CannotComeOnlineAnywhere(f"secret property {name} lost its value in a restore; set it again")
         try:
-            value = await asyncio.to_thread(
+            value = await in_thread(
                 self._resource_host.secret_keys.open, secret, resource_binding(self._instance.spec.resource_id, name)
             )
         except CannotOpen as problem:

@@ -13,9 +13,9 @@ from typing import Final, assert_never
 
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
 from quorate.resource_host.type_code import Allowance, readable
+from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
-from quorate.wire.lease_page import boot_time_s
 
 FIRST_ERROR: Final = 400
 """The lowest status of an HTTP answer that counts as a failure."""

@@ -28,6 +28,8 @@ from quorate.resource_host.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.type_code import Allowance, call_type, readable
 from quorate.resource_host.type_end import TypeEnd
 from quorate.resource_host.type_notices import Notice, notices
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError, HoldRefused
 from quorate.sdk.replicated_type import Promotion, ReplicatedType
 from quorate.sdk.resource_type import (
@@ -41,7 +43,6 @@ from quorate.sdk.resource_type import (
     UnknownVerb,
 )
 from quorate.wire.host_channel import ControlAnswer, FailureKind, Open, ReplicaReport, ReportedState, State, encode
-from quorate.wire.lease_page import boot_time_s
 
 SEARCH_SUFFIX: Final = "~"
 """The end of the id under which an agent is asked for leftovers, beside the instance of the resource itself."""
@@ -369,7 +370,7 @@ class Instance:
             return
         notes, self._has_start_note = self._resource_host.start_notes, True
         try:
-            await asyncio.to_thread(notes.write, self.spec, self.token, changes_more=self.kind.manifest.changes_more)
+            await in_thread(notes.write, self.spec, self.token, changes_more=self.kind.manifest.changes_more)
         except OSError as problem:  # a full disk must not prevent a takeover
             self.log(f"after a crash, the cluster will not know that it ran here: {problem}", level="warning")
 

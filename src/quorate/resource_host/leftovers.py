@@ -13,9 +13,10 @@ from typing import Final
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.start_notes import StartNote, StartNotes
 from quorate.resource_host.type_code import readable
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.wire import host_channel as channel
 from quorate.wire.holdings import OtherHolding
-from quorate.wire.lease_page import boot_time_s
 
 STOP_AGAIN_S: Final = 2.0
 
@@ -38,7 +39,7 @@ class Leftovers:
 
     async def search(self, command: channel.Search) -> channel.ControlAnswer:
         """Return what is left of a resource afterwards. Stop it only if it has a start note."""
-        note = await asyncio.to_thread(self._notes.read, command.resource_id)
+        note = await in_thread(self._notes.read, command.resource_id)
         spec = note.spec if note is not None else command.spec
         try:
             if note is not None and command.may_stop:

@@ -24,7 +24,6 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import disk_ids, file_systems
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
 from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_inner_mounts
@@ -32,9 +31,11 @@ from quorate.model.base import encode
 from quorate.resource_host.device_names import find_device
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.stored_values import refusal_words
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed, Mounts
-from quorate.sdk.overriding import override
 from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
@@ -125,7 +126,7 @@ class HostedMounts(Mounts):
             mounts = file_systems.mounts_of(path)
         except OSError as problem:
             raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
-        own = Path(await asyncio.to_thread(os.path.realpath, point))  # only to compare: a user can change it
+        own = Path(await in_thread(os.path.realpath, point))  # only to compare: a user can change it
         places = {mount.point for mount in mounts if not file_systems.was_shut_down(mount)}
         if places and (own not in places or Path("/") in places):
             raise MountedElsewhere(
@@ -138,7 +139,7 @@ class HostedMounts(Mounts):
             await self.release(device, 0)
             self._require_lease()
         try:
-            folder, place, is_guarded = await asyncio.to_thread(_open_mount_point, point)
+            folder, place, is_guarded = await in_thread(_open_mount_point, point)
         except OSError as problem:
             raise MountFailed(f"{point} cannot be the mount point: {problem.strerror or problem}") from problem
         self._points[point] = place
@@ -147,14 +148,14 @@ class HostedMounts(Mounts):
             await self._hold(path, holding)
             if isinstance(holding, FileSystemHolding):
                 with contextlib.suppress(OSError):  # the mount says what is wrong with the device
-                    await asyncio.to_thread(file_systems.drop_cache, path)
+                    await in_thread(file_systems.drop_cache, path)
                 refusal = await _mount_on(folder, *words)
             else:  # the helper programs of network file systems look the folder up by its name
                 refusal = await (_run("mount", *words, str(place)) if is_guarded else _mount_by_detour(folder, *words))
         if refusal:
             raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{folder}/.', point)}")
         if not self._mounts(path):  # the sentinel would not find it
-            await asyncio.to_thread(unmount_all, [mount for mount in all_mounts() if mount.point == place][-1:])
+            await in_thread(unmount_all, [mount for mount in all_mounts() if mount.point == place][-1:])
             raise MountFailed(f"{device} has another name in /proc/self/mountinfo; use that name")
 
     @override
@@ -209,7 +210,7 @@ class HostedMounts(Mounts):
     async def _unmount(self, path: str) -> bool:
         """Unmount the file system and the mounts inside it. Return False if a mount is left."""
         try:
-            problems = await asyncio.to_thread(unmount_all, self._mounts(path))
+            problems = await in_thread(unmount_all, self._mounts(path))
         except OSError as problem:
             problems = [f"{path} cannot be unmounted yet: {problem}"]
         for words in problems[:1]:  # the others are mostly its consequences
@@ -220,7 +221,7 @@ class HostedMounts(Mounts):
         """Send a signal to the processes that use the file system, and wait until they have ended, or for `limit_s`."""
         deadline_s = asyncio.get_running_loop().time() + limit_s
         named = False
-        while found := await asyncio.to_thread(_holders, self._mounts(path)):
+        while found := await in_thread(_holders, self._mounts(path)):
             if not named:
                 words = ", ".join(f"{holder.program} ({holder.pid})" for holder in found)
                 self._log(f"{signal_number.name} is sent to the processes that use the file system: {words}")
@@ -235,7 +236,7 @@ class HostedMounts(Mounts):
     async def _shut_down(self, path: str, *, write_everything: bool) -> None:
         for mount in self._mounts(path):
             try:
-                await asyncio.to_thread(file_systems.shut_down, mount, write_everything=write_everything)
+                await in_thread(file_systems.shut_down, mount, write_everything=write_everything)
             except OSError as problem:
                 if mount.type in file_systems.CAN_BE_SHUT_DOWN:
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
@@ -244,9 +245,9 @@ class HostedMounts(Mounts):
         """Unmount until nothing uses the device. With `by_force`, do not wait for a file server."""
         deadline_s = asyncio.get_running_loop().time() + RELEASE_LIMIT_S
         try:
-            while not await asyncio.to_thread(file_systems.is_released, path):
+            while not await in_thread(file_systems.is_released, path):
                 # A killed process keeps a mount for a moment, or until the first attempt ends its wait for the server.
-                await asyncio.to_thread(unmount_all, self._mounts(path), force=by_force)
+                await in_thread(unmount_all, self._mounts(path), force=by_force)
                 if asyncio.get_running_loop().time() >= deadline_s:
                     places = ", ".join(str(mount.point) for mount in with_inner_mounts(self._mounts(path)))
                     raise MountFailed(f"{path} is still in use: {places or 'another mount namespace'}")

@@ -23,6 +23,7 @@ from quorate.resource_host.mounts import find_source
 from quorate.resource_host.type_code import call_type, readable
 from quorate.resource_host.units import HostedUnits
 from quorate.resources import UnknownType, find_type
+from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryMounts,
     MemoryProcesses,
@@ -32,7 +33,6 @@ from quorate.sdk.memory import (
     RecordingContext,
     World,
 )
-from quorate.sdk.overriding import override
 
 MOST_CHECKS: Final = 20
 TEXT_LIMIT: Final = 300

@@ -27,6 +27,7 @@ from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramGr
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.program_socket import ProgramSocket
 from quorate.resource_host.sandbox_place import parent_of_sandboxes
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import (
     CallEnd,
     CannotLimit,
@@ -39,7 +40,6 @@ from quorate.sdk.facilities import (
     RunningProgram,
     Sandbox,
 )
-from quorate.sdk.overriding import override
 from quorate.wire.holdings import ControlGroupHolding, Holding, ProcessHolding
 
 

@@ -11,7 +11,6 @@ was suspended in the meantime and another node has become the owner, the disk re
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import hashlib
 import secrets
@@ -22,8 +21,9 @@ from quorate.adapters import file_systems
 from quorate.adapters.scsi import reservations as scsi
 from quorate.adapters.scsi.commands import Conflict, ScsiProblem
 from quorate.adapters.scsi.disks import Disk, NotReservable, open_disk
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
-from quorate.sdk.overriding import override
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers
 
 COMMAND_LIMIT_S: Final = 10.0
@@ -57,7 +57,7 @@ class HostedReservations(Reservations):
         path = file_systems.real_path(disk)
         self._keys[path] = key  # even if this call is interrupted, the disk may soon be reserved
         try:
-            await asyncio.to_thread(self._take, path, key)
+            await in_thread(self._take, path, key)
         except Exception as problem:
             del self._keys[path]
             if isinstance(problem, NotReservable):
@@ -72,7 +72,7 @@ class HostedReservations(Reservations):
         key = self._keys.pop(path, None)
         if key is not None:
             try:
-                await asyncio.to_thread(self._give_up, path, key)
+                await in_thread(self._give_up, path, key)
             except (OSError, ScsiProblem) as problem:
                 self._log(f"the reservation of {disk} stays until the next start of the resource: {problem}")
 
@@ -82,7 +82,7 @@ class HostedReservations(Reservations):
         key = self._keys.get(path)
         # If the disk does not answer, this says nothing about the reservation.
         with contextlib.suppress(OSError, ScsiProblem):
-            if key is not None and await asyncio.to_thread(self._holder, path) != key:
+            if key is not None and await in_thread(self._holder, path) != key:
                 return f"this node has lost its reservation of {disk}"
         return ""
 

@@ -51,12 +51,14 @@ from quorate.resource_host.type_code import readable
 from quorate.resource_host.units import HostedUnits
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import LogLevel
 from quorate.wire import host_channel as channel
 from quorate.wire.holdings import OtherHolding
 from quorate.wire.host_names import OWN_PREFIX
-from quorate.wire.lease_page import LeaseReader, boot_time_s
+from quorate.wire.lease_page import LeaseReader
 
 HELPER_SLACK_S: Final = 0.01
 """Seconds that the process helper waits longer than the resource host itself before it kills all programs."""
@@ -281,7 +283,7 @@ class Runner:
 
     async def _ask_agent(self, spec: channel.Open, stops: bool) -> str:
         """Ask an agent in an instance of its own, which can have other properties than the resource has now."""
-        kind = await asyncio.to_thread(find_type, spec.type_name)
+        kind = await in_thread(find_type, spec.type_name)
         properties = complete_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_search=True)
         try:

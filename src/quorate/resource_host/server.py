@@ -16,7 +16,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.wire.host_channel import BadFrame, Command, InventoryReport, Report, command_decoder, encode
 
 BACKLOG_LIMIT_BYTES: Final = 4 << 20

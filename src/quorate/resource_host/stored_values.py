@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.model.base import Damaged, Value, decode
 from quorate.model.problems import Problem
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.stored_values import NotStored, StoredValues
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 

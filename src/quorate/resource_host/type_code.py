@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
 from quorate.model.shown_text import without_error_codes
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 Result = TypeVar("Result")
 

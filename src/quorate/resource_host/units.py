@@ -26,8 +26,8 @@ from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_
 from quorate.model.resources.unit_forms import UnitForm
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.unit_stop import stop_completely
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import HoldRefused
-from quorate.sdk.overriding import override
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.holdings import UnitHolding
 

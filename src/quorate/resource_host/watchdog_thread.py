@@ -27,8 +27,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resource_host.calls import CallTable, RunningCall
+from quorate.runtime.clock import boot_time_s
 from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_OVER
-from quorate.wire.lease_page import LeaseReader, boot_time_s
+from quorate.wire.lease_page import LeaseReader
 
 SLEEP_LIMIT_S: Final = 0.05
 """The longest time, in seconds, between two checks of the watchdog thread.

@@ -21,8 +21,8 @@ from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_limits import limit_properties
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
 CALL_LIMIT_MS: Final = 60_000

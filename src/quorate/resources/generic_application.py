@@ -23,9 +23,9 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.program_limits import limit_properties
 from quorate.resources.stray_process import StrayProcess, find_stray
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotLimit, CannotStart, Program, ProgramEnd, RunningProgram
 from quorate.sdk.files import SmallFile
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 
 PID_FILE_BYTES: Final = 32

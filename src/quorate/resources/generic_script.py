@@ -19,8 +19,8 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 _NOT_INSTALLED: Final = 5

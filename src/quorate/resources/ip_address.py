@@ -19,8 +19,8 @@ import msgspec
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, NoInterface, ServiceAddress
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
     Json,

@@ -19,9 +19,9 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
 from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
 from quorate.resources.single_calls import call_alone
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountFailed
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
     CannotComeOnlineHere,

@@ -21,8 +21,8 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
 FIRST_PAUSE_S: Final = 1.0

@@ -19,7 +19,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder, port_property
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 _NULL_CALL: Final = struct.pack(">10I", 1, 0, 2, 100_003, 4, 0, 0, 0, 0, 0)

@@ -33,8 +33,8 @@ from quorate.resources.limited_output import run_program
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.ocf_metadata import ROOT, AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
     CannotComeOnlineHere,

@@ -37,8 +37,8 @@ from quorate.resources.ocf_agent import (
 )
 from quorate.resources.ocf_metadata import AgentUnusable
 from quorate.resources.ocf_notices import Copies, copy_variables, read_copies
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import FacilityError
-from quorate.sdk.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
 

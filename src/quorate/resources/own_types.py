@@ -26,9 +26,9 @@ import msgspec
 from quorate.model.base import Damaged, Value, decode, encode, prepared, replace
 from quorate.model.problems import has_errors, quoted
 from quorate.model.resources.resource_type import Manifest, check_manifest
-from quorate.programs import python_module
 from quorate.resources.limited_output import output_of
 from quorate.resources.trusted_code import change_problem
+from quorate.runtime.own_programs import python_module
 from quorate.sdk.resource_type import ResourceType
 
 ENTRY_POINTS: Final = "quorate.types"

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotStart, Sandbox
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
 

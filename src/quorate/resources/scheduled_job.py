@@ -25,8 +25,8 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.job_schedule import NextRun, closed_until_s, next_run, read_zone, schedule_problem
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType
 from quorate.sdk.stored_values import NotStored
 

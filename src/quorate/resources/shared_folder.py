@@ -18,13 +18,13 @@ from abc import abstractmethod
 from pathlib import Path
 from typing import ClassVar, Final
 
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.mounts import mount_of
 from quorate.files.paths import locate_file, write_file
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotStart, Program
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 STATE_FOLDER: Final = ".quorate"

@@ -14,7 +14,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Characteristic, Manifest
 from quorate.model.resources.units import SUFFIX, TYPE_PREFIX, is_needed_by_machine, unit_of
 from quorate.resources.long_steps import wait_with_progress
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 from quorate.sdk.units import UnitFailed, UnitMissing
 

@@ -23,8 +23,8 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.single_calls import call_alone
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed, ResourceType
 
 CALL_LIMIT_MS: Final = 60_000

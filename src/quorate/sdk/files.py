@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.paths import read_start
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 T = TypeVar("T")

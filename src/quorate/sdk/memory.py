@@ -13,6 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from quorate.model.resources.properties import PropertyValue
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import (
     SHORT_FAULT_MS,
     Addresses,
@@ -29,7 +30,6 @@ from quorate.sdk.facilities import (
     ServiceAddress,
 )
 from quorate.sdk.mounts import Mounts
-from quorate.sdk.overriding import override
 from quorate.sdk.reservations import Reservations
 from quorate.sdk.resource_type import Failure, LogLevel
 from quorate.sdk.stored_values import StoredValues

@@ -17,8 +17,8 @@ from typing import ClassVar
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Characteristic, Manifest
+from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program, RunningProgram
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Json, ResourceFailed, ResourceType
 
 

@@ -14,7 +14,7 @@ from typing import Final
 from uvicorn import Config, Server
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.web.app import Console
 from quorate.web.service import Service
 from quorate.wire.console_connection import browser_of

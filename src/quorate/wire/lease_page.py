@@ -14,7 +14,6 @@ from __future__ import annotations
 import mmap
 import os
 import struct
-import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -48,11 +47,6 @@ class Lease:
 
 
 NO_LEASE: Final = Lease(0, 0.0)
-
-
-def boot_time_s() -> float:
-    """Return the time of the clock that `lease_until_s` uses: seconds since boot, including suspend."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def incarnation_hash(incarnation: str) -> int:

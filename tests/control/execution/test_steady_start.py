@@ -17,7 +17,7 @@ from quorate.control.groups import group as groups
 from quorate.model import keys
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupFact, Reason, ResourceFact
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 PROGRAM: dict[str, PropertyValue] = {"command_line": "x", "user": "root"}
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24, "network": "a"}

@@ -34,8 +34,8 @@ from quorate.model.resources.replication import ALONE, DurabilityRecord, Setting
 from quorate.model.resources.workload import GroupIntent, GroupSpec, Move, Reason, ResourceSpec
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.outputs import ReplicaOrder
+from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmOffRequest
-from quorate.sdk.overriding import override
 
 
 class ReplicatedCluster(SmallCluster):

@@ -28,7 +28,7 @@ from quorate.core.quorum.storage_claims import (
 )
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
 from quorate.ports.quorum_storage_memory import MemoryControl, MemoryStorage
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 T = TypeVar("T")
 STEP_S = 0.005

@@ -12,6 +12,7 @@ from quorate.resource_host.context import ResourceHost
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.instance import Instance
 from quorate.resource_host.start_notes import StartNotes
+from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,
     MemoryMounts,
@@ -21,7 +22,6 @@ from quorate.sdk.memory import (
     MemoryValues,
     World,
 )
-from quorate.sdk.overriding import override
 from quorate.sdk.resource_type import LogLevel
 from quorate.wire.host_channel import ReplicaReport, ReportedState, State
 

@@ -20,7 +20,7 @@ from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
 from quorate.ports.store import Store
 from quorate.ports.store_memory import MemoryStore
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 

@@ -20,7 +20,7 @@ from own_user import OWN_USER
 
 from quorate.adapters.program_groups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.wire.holdings import Answer, Holding, LineSplitter, Register, Release
 from quorate.wire.holdings import encode as encode_holding
 from quorate.wire.host_channel import (

@@ -16,7 +16,7 @@ from real_nodes.real_processes import has_ended, wait_until
 from quorate.model.base import decode
 from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.schema.objects import ClusterStatus
 
 SETTINGS = """

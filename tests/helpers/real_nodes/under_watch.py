@@ -18,7 +18,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.process_watch import ProcessWatch, group_processes
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 PREFERRED_NODE = "node2"
 """The preferred owner. The group returns to it by itself, so that every test finds it there."""

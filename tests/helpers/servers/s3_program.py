@@ -14,7 +14,7 @@ from typing import Any, Final
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
 from werkzeug.serving import WSGIRequestHandler, make_server
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 BUCKET: Final = "witnesses"
 IGNORED: Final = {

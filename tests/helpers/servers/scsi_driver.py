@@ -16,7 +16,7 @@ from pathlib import Path
 
 from servers.iscsi_target import Session, running_target
 
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 _HOOK = """
 import fcntl, os

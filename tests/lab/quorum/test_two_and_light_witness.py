@@ -21,8 +21,8 @@ from quorate.lab import backends, outages
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario
-from quorate.programs import python_module
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 

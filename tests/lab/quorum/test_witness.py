@@ -21,7 +21,7 @@ from real_nodes.under_watch import until
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 from quorate.node.processor_priority import NICE
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 pytestmark = pytest.mark.etcd
 

@@ -21,8 +21,8 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.ledger import Ledger, Process
 from quorate.lab.loopback import Loopback
 from quorate.lab.plan import FOLDER_ENVIRONMENT, LabError, Machine
-from quorate.programs import python_module
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
+from quorate.runtime.own_programs import python_module
 
 QUORATE = (sys.executable, "-c", "from quorate.cli.main import main; main(prog_name='quorate')")
 

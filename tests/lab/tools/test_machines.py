@@ -19,8 +19,8 @@ from quorate.lab.ledger import Process
 from quorate.lab.outages import both_active, outages, read
 from quorate.lab.plan import FOLDER_ENVIRONMENT, LabError
 from quorate.lab.probes.probing import probing
-from quorate.programs import python_module
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 
 pytestmark = pytest.mark.root
 

@@ -14,7 +14,7 @@ import pytest
 
 from quorate.lab.outages import Probe, read
 from quorate.lab.probes.probe_answers import read_query_result, read_web_page
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 ENOUGH = 40
 """Connections after which a test has seen enough: more than the prober opens within one time limit."""

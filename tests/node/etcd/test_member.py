@@ -19,7 +19,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Position
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember, archive_folder, member_name
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.wire.sentinel_channel import RunProcess
 
 

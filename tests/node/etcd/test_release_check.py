@@ -13,7 +13,7 @@ from quorate.adapters.etcd.program import EtcdMissing, find_binary
 from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
 from quorate.node.etcd.release_check import check_version, refused_release, unusable_etcd
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.wire.join_token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, encode_token
 
 QUORATE = python_module("quorate")

@@ -25,8 +25,8 @@ from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error
 from quorate.node.tasks.alerts import AlertTask
 from quorate.ports.alerts import AlertMessage, MemoryAlertSender
+from quorate.runtime.overriding import override
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
-from quorate.sdk.overriding import override
 
 OPS = NewAlertReceiver(name="ops", way="webhook", secrets={"url": "https://chat.example.org/7"})
 

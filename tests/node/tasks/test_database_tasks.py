@@ -23,7 +23,6 @@ from quorate.control.execution.list_part import WHOLE_LIST
 from quorate.control.history.past_changes import list_history, show_difference
 from quorate.control.queries.status import cluster_status
 from quorate.core.history_retention import DAY_S
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupEntry
 from quorate.model.base import replace
@@ -36,6 +35,7 @@ from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.local_copy import LocalCopyTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.ports.store import StoreAlarm
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.schema.changes import PropertyChange
 from quorate.wire.backup_archive import entries_digest, entry_lines, read_archive, write_archive
 

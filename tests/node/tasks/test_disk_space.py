@@ -15,7 +15,7 @@ from quorate.model.quorum.store_member import FullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.disk_space import ENOUGH_DATA_BYTES, DiskSpaceTask, data_folders, full_disks
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
 

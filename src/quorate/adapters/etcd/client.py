@@ -46,6 +46,7 @@ from quorate.adapters.etcd.messages import (
     WatchResponse,
 )
 from quorate.adapters.etcd.protobuf import AnyMessage, Message, decode, encode
+from quorate.runtime.threads import in_thread
 
 _EMPTY_TRANSACTION = TxnRequest(failure=(RequestOp(request_delete_range=DeleteRangeRequest(b"\xff")),))
 """A transaction that changes nothing.
@@ -215,7 +216,7 @@ class EtcdClient:
         end = start[:-1] + bytes([start[-1] + 1])
         request = RangeRequest(start, end, revision=revision, serializable=True)
         answer = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
-        return await asyncio.to_thread(_digest, answer)
+        return await in_thread(_digest, answer)
 
     async def metrics(self, endpoint: str, *, timeout_s: float = 1.0) -> str:
         """Return the metrics of the member at that endpoint as text."""
@@ -344,7 +345,7 @@ class EtcdClient:
         )
         if len(content) > LARGE_BYTES:
             # The answer may contain a whole database, and decoding it in the event loop would block the event loop.
-            return await asyncio.to_thread(_decode, content, kind)
+            return await in_thread(_decode, content, kind)
         return _decode(content, kind)
 
 

@@ -44,6 +44,7 @@ from quorate.model.records import (
     Write,
 )
 from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
+from quorate.runtime.threads import in_thread
 
 WATCH_SILENCE_S = 1.0
 """The time without a message after which a watch opens a new stream on another endpoint, in seconds.
@@ -103,7 +104,7 @@ class EtcdStore:
             raise _store_error(error, default_error=StoreUnavailable) from error
         position = self._position_of(answer)
         if sum(len(part.response_range.kvs) for part in answer.responses if part.response_range) > MANY_ITEMS:
-            return Snapshot(position, await asyncio.to_thread(_items, answer))
+            return Snapshot(position, await in_thread(_items, answer))
         return Snapshot(position, _items(answer))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:

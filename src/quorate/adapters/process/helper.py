@@ -44,7 +44,8 @@ from quorate.adapters.process.requests import (
 )
 from quorate.files.control_groups import kill_processes_in
 from quorate.files.mounts import mounts_are_shared
-from quorate.wire.lease_page import LeaseReader, boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.lease_page import LeaseReader
 
 LEASE_CHECK_S: Final = 1.0
 """The longest time between two reads of the lease, in seconds. The helper reads the lease again because it can be ended

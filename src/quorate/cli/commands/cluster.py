@@ -28,7 +28,7 @@ from quorate.cli.terminal import say, say_json
 from quorate.core.authority.timings import PROFILES
 from quorate.model.messages.message import with_kind
 from quorate.model.shown_text import counted
-from quorate.programs import start_command
+from quorate.runtime.own_programs import start_command
 
 if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse

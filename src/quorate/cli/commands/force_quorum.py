@@ -13,7 +13,7 @@ from quorate.cli.questions import ask
 from quorate.cli.session import Session, local, not_empty, print_problem
 from quorate.cli.terminal import say
 from quorate.model.messages.message import with_kind
-from quorate.programs import start_command
+from quorate.runtime.own_programs import start_command
 
 
 @click.command("start")

@@ -9,7 +9,7 @@ from typing import Final
 import click
 
 from quorate.cli.session import Session, changes, refuse_options
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 

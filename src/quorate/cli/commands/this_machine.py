@@ -15,7 +15,7 @@ from quorate.cli.secret_files import join_token, token_options
 from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem
 from quorate.cli.terminal import say
 from quorate.model.messages.message import with_kind
-from quorate.programs import python_module, start_command
+from quorate.runtime.own_programs import python_module, start_command
 
 if TYPE_CHECKING:
     from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest

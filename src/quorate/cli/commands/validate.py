@@ -18,7 +18,7 @@ from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say
 from quorate.model.base import replace
 from quorate.model.shown_text import counted
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements

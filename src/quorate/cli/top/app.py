@@ -26,9 +26,9 @@ from quorate.output.changes import latest_lines
 from quorate.output.frame import Answer, Frame, at_risk, newest, served
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
+from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
-from quorate.sdk.overriding import override
 
 AGE_S: Final = 1.0
 """The time between two updates of the ages on the screen."""

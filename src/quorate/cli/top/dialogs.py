@@ -20,8 +20,8 @@ from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.shown_text import printable_text
 from quorate.output.actions import ACTIONS, Consequences, Kind, command_line, consequences, path_of_act
+from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
-from quorate.sdk.overriding import override
 
 R = TypeVar("R")
 

@@ -15,7 +15,7 @@ from textual.strip import Strip
 from textual.visual import Visual
 
 from quorate.cli.top.rows import Row
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 GAP: Final = "  "
 RIGHT_BUTTON: Final = 3

@@ -8,7 +8,6 @@ requested. A thread packs the archive, because a service whose event loop makes 
 
 from __future__ import annotations
 
-import asyncio
 from typing import Final
 
 from quorate.control.backup.secrets import secrets_for_backup
@@ -24,6 +23,7 @@ from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.records import Snapshot
 from quorate.ports.secret_keys import SecretKeys
+from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
 
 READ_LIMIT_S: Final = 15.0
@@ -48,7 +48,7 @@ async def take_backup(
         items, missing = secrets_for_backup(snapshot.items, context.secret_keys, keys)
         return pack(replace(snapshot, items=items), cluster, node, at, author, reason, form, missing)
 
-    return await asyncio.to_thread(work)
+    return await in_thread(work)
 
 
 def record_backup(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:

@@ -7,7 +7,6 @@ differences are left (`control.backup.restore_plan`).
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from typing import Final
 
@@ -52,6 +51,7 @@ from quorate.model.records import Snapshot
 from quorate.model.resources.workload import GroupIntent, GroupSpec, wants_online
 from quorate.model.versions import LOWEST_RELEASE
 from quorate.ports.secret_keys import SecretKeys
+from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import read_archive
 
 OFFLINE_LIMIT_S: Final = 60.0
@@ -69,7 +69,7 @@ async def restore(
     """
     cluster = cluster_record(context.view).record
     # A thread reads the archive, because it can be large, and a service without progress would count as hung.
-    backup, wanted, problems = await asyncio.to_thread(_read, request.archive, context.types)
+    backup, wanted, problems = await in_thread(_read, request.archive, context.types)
     same = cluster.id == backup.manifest.cluster_id
     if backup.manifest.functional_level > cluster.functional_level:
         level, present = backup.manifest.functional_level, cluster.functional_level
@@ -78,13 +78,13 @@ async def restore(
         older = backup.manifest.functional_level
         problems.append(error("backup_older", where="archive", level=older, lowest=LOWEST_RELEASE))
     translate_node_numbers(context.view, wanted, backup, request.map_nodes, problems)
-    problems += await asyncio.to_thread(restore_secrets, context.view, wanted, context.secret_keys, keys)
+    problems += await in_thread(restore_secrets, context.view, wanted, context.secret_keys, keys)
     problems += cluster_setting_problems(context.view, wanted)
     problems += saved_file_warnings(context.view, wanted, same_cluster=same) + _others_up(context, force=request.force)
     if request.preview:
         problems += unloaded_types(wanted, context.types)
     elif not has_errors(problems):
-        problems += await asyncio.to_thread(type_problems, wanted, context.types)
+        problems += await in_thread(type_problems, wanted, context.types)
 
     def present_differences(view: ClusterView) -> list[RestoreUnit]:
         return find_differences(view, wanted, same_cluster=same, restore_group_states=request.restore_group_states)

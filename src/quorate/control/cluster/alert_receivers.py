@@ -28,6 +28,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.records import guard
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.secret_keys import CannotOpen
+from quorate.runtime.threads import in_thread
 from quorate.schema.alerts import (
     AlertDelivery,
     AlertList,
@@ -224,7 +225,7 @@ async def check_receiver(context: Context, name: str, limit_s: float = TEST_LIMI
     view, receiver = context.view, find_receiver(context.view, name)
     cluster = view.cluster.record.name if view.cluster is not None else ""
     try:
-        secrets = await asyncio.to_thread(decrypt_secrets, receiver, context.secret_keys)
+        secrets = await in_thread(decrypt_secrets, receiver, context.secret_keys)
     except CannotOpen as problem:
         refusal = error("alert_secret_unreadable", where="secrets", receiver=receiver.name, why=problem)
         raise Refused([refusal]) from problem

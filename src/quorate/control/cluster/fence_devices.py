@@ -5,7 +5,6 @@ The values of secrets are never shown. `core.fencing` decides when a fence devic
 
 from __future__ import annotations
 
-import asyncio
 import re
 from collections.abc import Mapping
 from typing import Final
@@ -26,6 +25,7 @@ from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.ports.fencing import AgentAnswer
 from quorate.ports.secret_keys import CannotOpen
+from quorate.runtime.threads import in_thread
 from quorate.schema.fencing import (
     FenceAttemptView,
     FenceChange,
@@ -243,7 +243,7 @@ async def check_device(context: Context, name: str) -> FenceTest:
     device = find_device(view, name)
     limit_s = float(device.timeout_s)
     try:
-        secrets = await asyncio.to_thread(decrypt_secrets, device, context.secret_keys)
+        secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
     except CannotOpen as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem

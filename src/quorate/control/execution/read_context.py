@@ -7,7 +7,6 @@ copies the replica, and a thread executes the query on the copy.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Literal, Protocol, TypeVar
@@ -16,6 +15,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
+from quorate.runtime.threads import in_thread
 from quorate.schema.objects import AsOf
 
 V = TypeVar("V")
@@ -59,7 +59,7 @@ async def run_in_thread(query: Callable[[ReadContext], V], context: ReadContext)
 
     Return the result of the query, and raise its errors.
     """
-    return await asyncio.to_thread(query, copy_context(context))
+    return await in_thread(query, copy_context(context))
 
 
 def copy_context(context: ReadContext) -> ReadContext:

@@ -5,7 +5,6 @@ The event loop only copies the replica, and a thread makes the prediction. So th
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator, Sequence
 
 from quorate.control.execution.context import Context
@@ -25,6 +24,7 @@ from quorate.model.fault_domains import KINDS
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 from quorate.model.resources.workload import Reason
+from quorate.runtime.threads import in_thread
 from quorate.schema.objects import AsOf, ReasonView
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 
@@ -35,7 +35,7 @@ async def preview_of(context: Context, changed_view: ClusterView, of: str, *, ha
     The prediction changes `changed_view`, so the caller cannot use it again.
     """
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    found = await asyncio.to_thread(predict, present, changed_view, decision_time)
+    found = await in_thread(predict, present, changed_view, decision_time)
     return replace(_preview_with_names(present, changed_view, found, seen, of), has_changes=has_changes)
 
 
@@ -111,7 +111,7 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
 
 async def _loss(context: Context, lost: frozenset[int], of: str) -> Preview:
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    found = await asyncio.to_thread(loss_of, present, lost, decision_time)
+    found = await in_thread(loss_of, present, lost, decision_time)
     return replace(
         _preview_with_names(present, present, found.prediction, seen, of),
         keeps_majority=found.keeps_majority,
@@ -131,7 +131,7 @@ async def forecast(context: Context) -> Forecast:
             for kind, name, lost in _losses(present)
         )
 
-    return Forecast(as_of=seen, losses=await asyncio.to_thread(work))
+    return Forecast(as_of=seen, losses=await in_thread(work))
 
 
 def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:

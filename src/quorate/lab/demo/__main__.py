@@ -24,8 +24,8 @@ from quorate.lab.plan import LabError, default_folder
 from quorate.lab.process_watch import group_processes
 from quorate.lab.scenario import GROUP, prefer_own_programs
 from quorate.model.problems import error
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 
 class ThreeNodes(WebServerDemo):

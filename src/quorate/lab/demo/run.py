@@ -15,9 +15,9 @@ from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, TARGET, Scenario
-from quorate.programs import python_module
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
+from quorate.runtime.own_programs import python_module
 
 SLACK_MS = 1000.0
 """Milliseconds that an interruption may last longer than the takeover bound, because one computer runs all nodes."""

@@ -33,8 +33,8 @@ from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
 from quorate.lab.probes.nfs_prober import LINE
 from quorate.lab.probes.probing import probing
 from quorate.lab.shared_disks import SharedDisks, path
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 SOURCE: Final = Path(__file__).resolve().parents[4]
 TUTORIAL: Final = "docs/howto/write-a-resource-type.md"

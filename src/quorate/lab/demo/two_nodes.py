@@ -5,8 +5,8 @@ from __future__ import annotations
 from quorate.lab.demo.run import SLACK_MS, WebServerDemo
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import GROUP, PROGRAM
-from quorate.sdk.overriding import override
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 
 CLAIM_MS = 600.0
 """Milliseconds in addition to the takeover bound, because a node must first claim the storage and start its member."""

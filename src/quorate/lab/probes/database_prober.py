@@ -21,7 +21,7 @@ from typing import Final, TextIO
 
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.session import QueryFailed, Session
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 CLIENTS: Final = 4
 LIMIT_S: Final = 0.25

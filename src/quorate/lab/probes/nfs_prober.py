@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.probes.nfs_file import NfsFile
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 INTERVAL_S: Final = 0.05
 LIMIT_S: Final = 0.5

@@ -37,7 +37,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.probes.probe_answers import Question, query, web_page
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 ANSWER_LIMIT_BYTES: Final = 65536
 _RESET_ON_CLOSE: Final = struct.pack("ii", 1, 0)

@@ -18,7 +18,7 @@ from typing import Final
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT, LabError
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 BEGIN_LIMIT_S: Final = 10.0
 END_LIMIT_S: Final = 10.0

@@ -24,7 +24,8 @@ from quorate.node.config.identity import load_identity, load_replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.store import StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 KEYS: Final = "app/store-prober/"
 PAUSE_S: Final = 0.005
@@ -52,7 +53,7 @@ async def write(record: Path, seconds: float) -> None:
 async def missing(record: Path) -> list[int]:
     """Return the numbers of writes that were acknowledged, but are missing in the database."""
     prefix = f"{KEYS}{record.stem}/"
-    lines = (await asyncio.to_thread(record.read_text)).splitlines()  # read first: a writer may still run
+    lines = (await in_thread(record.read_text)).splitlines()  # read first: a writer may still run
     async with _store() as store:
         snapshot = await store.read(prefixes=[prefix], timeout_s=READ_LIMIT_S)
     there = {int(item.key.removeprefix(prefix)) for item in snapshot.items}

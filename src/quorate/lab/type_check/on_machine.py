@@ -17,7 +17,7 @@ from quorate.lab.type_check.trial import TrialAnswer, TrialRequest
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, complete_properties
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.schema.resource_types import TypeCheck
 
 SILENCE_LIMIT_S: Final = 600.0

@@ -31,11 +31,11 @@ from quorate.model.resources.resource_type import ENDED_BY_KERNEL, complete_prop
 from quorate.resource_host.address_table import PROLONG_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.own_types import load_from
+from quorate.runtime.clock import boot_time_s
 from quorate.schema.resource_types import TypeCheck
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 from quorate.sdk.testing import Blocked, end_if_blocked
-from quorate.wire.lease_page import boot_time_s
 
 CALL_LIMIT_S: Final = 60.0
 """The longest time for one call of a method."""

@@ -19,8 +19,8 @@ from quorate.resource_host.program_socket import ProgramSocket
 from quorate.resource_host.reservations import HostedReservations
 from quorate.resource_host.stored_values import HostedValues
 from quorate.resource_host.units import HostedUnits
+from quorate.runtime.overriding import override
 from quorate.sdk.memory import RecordingContext
-from quorate.sdk.overriding import override
 
 
 class LabContext(RecordingContext):

@@ -8,7 +8,6 @@ positions can show that a disk is older.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 from typing import Final
@@ -33,8 +32,9 @@ from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.wire import seen_logs
-from quorate.wire.lease_page import boot_time_s
 from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 CHECK_INTERVAL_S: Final = 0.2
@@ -97,7 +97,7 @@ class MemberAge:
             self._block_member(blocked_reason)
             return False
         try:
-            self._own = await asyncio.to_thread(read_log_end, self._data_dir)
+            self._own = await in_thread(read_log_end, self._data_dir)
         except UnreadableLog as problem:
             log.warning("database member", detail=f"the age of the data on this disk is not known: {problem}")
         if self._own is None or not self._other_voters():
@@ -239,7 +239,7 @@ class MemberAge:
         """Write the last known log positions to the disk. Log a warning if the write fails."""
         self._saved = dict(self._seen)
         try:
-            await asyncio.to_thread(write_file, self._seen_file, seen_logs.encode(self._saved))
+            await in_thread(write_file, self._seen_file, seen_logs.encode(self._saved))
         except OSError as problem:  # a full disk must not end the service
             log.warning("database member", detail=f"{self._seen_file} cannot be written: {problem}")
 

@@ -12,7 +12,6 @@ hears another node.
 
 from __future__ import annotations
 
-import asyncio
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -31,7 +30,8 @@ from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.port_check import PortCheck
 from quorate.node.log import log
 from quorate.ports.store import StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
 QUIET_INTERVAL_S: Final = 5.0
@@ -199,11 +199,7 @@ class MemberHealthTask:
         elif known is not None and known.record.fails and fails and not known.record.port:
             detail = known.record.detail  # keep the first text, because the last line of the log changes
         else:
-            detail = (
-                line_with_cause(await asyncio.to_thread(_tail, self._context.file_paths.log / "etcd.log"))
-                if fails
-                else ""
-            )
+            detail = line_with_cause(await in_thread(_tail, self._context.file_paths.log / "etcd.log")) if fails else ""
             detail = self._differs or detail
         fact = MemberFact(
             node=self._node,

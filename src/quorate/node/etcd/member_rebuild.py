@@ -7,7 +7,6 @@ node rebuild-member`.
 
 from __future__ import annotations
 
-import asyncio
 import importlib
 from typing import TYPE_CHECKING, Final
 
@@ -18,6 +17,7 @@ from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.log import log
+from quorate.runtime.threads import in_thread
 
 if TYPE_CHECKING:
     from quorate.control.execution.context import Context
@@ -76,7 +76,7 @@ class MemberRebuild:
         The change names this node as its author.
         """
         # The code of commands is loaded only now, in a thread, so that the service starts fast.
-        await asyncio.to_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
+        await in_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
         from quorate.control.execution import executor
         from quorate.control.nodes.rebuild_member import rebuild_member
         from quorate.schema.nodes import RebuildRequest

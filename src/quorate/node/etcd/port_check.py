@@ -6,10 +6,9 @@ has started a moment ago. So the result of a check counts only if two checks in 
 
 from __future__ import annotations
 
-import asyncio
-
 from quorate.adapters.process.listening import listening_program
 from quorate.node.context import NodeContext
+from quorate.runtime.threads import in_thread
 
 
 class PortCheck:
@@ -27,7 +26,7 @@ class PortCheck:
         """Check once if another program uses a port of the member."""
         processes = self._context.processes
         process = processes.get("etcd", 0) if processes else -1  # -1: the sentinel has not reported yet
-        found = (process, 0, "") if process else (0, *await asyncio.to_thread(self._find))
+        found = (process, 0, "") if process else (0, *await in_thread(self._find))
         if found == self._last:
             self.port, self.program = found[1:]
         self._last = found

@@ -6,7 +6,6 @@ replaced by an older copy.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.config.identity import write_file
 from quorate.node.etcd.member_age import load_seen
+from quorate.runtime.threads import in_thread
 from quorate.wire import seen_logs
 
 
@@ -34,5 +34,5 @@ class SeenWitnessLog:
         if note and log != self._newest:
             self._newest = log
             with contextlib.suppress(OSError):  # a full disk must not end this process
-                await asyncio.to_thread(write_file, self._path, seen_logs.encode({QUORUM_VOTER: log}))
+                await in_thread(write_file, self._path, seen_logs.encode({QUORUM_VOTER: log}))
         return log

@@ -22,6 +22,7 @@ from quorate.model.shown_text import counted
 from quorate.model.users import MAX_DAYS
 from quorate.node.keys.node_certificate import certificate_names
 from quorate.node.log import log
+from quorate.runtime.threads import in_thread
 from quorate.wire.certificate import TIME_FORMAT, end_of_validity, is_valid_for, period_of_validity
 
 if TYPE_CHECKING:
@@ -110,8 +111,8 @@ class CertificateRenewalTask:
                 return
             # The library that signs certificates is large. So the library is loaded only when it is needed, and in a
             # thread.
-            signing = await asyncio.to_thread(importlib.import_module, "quorate.node.keys.own_certificate")
-            reason = await asyncio.to_thread(signing.renew_certificate, self._context.file_paths, always=False)
+            signing = await in_thread(importlib.import_module, "quorate.node.keys.own_certificate")
+            reason = await in_thread(signing.renew_certificate, self._context.file_paths, always=False)
         except (Refused, OSError, ValueError) as problem:
             where = f"node.{spec.name}"
             self.problem = warning("new_certificate_needed", where=where, node=spec.name, problem=problem)

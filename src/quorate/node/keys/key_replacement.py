@@ -43,8 +43,9 @@ from quorate.node.context import NodeContext
 from quorate.node.keys import key_files
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.schema.cluster import KeysAnswer
-from quorate.wire.lease_page import boot_time_s
 
 CHECK_INTERVAL_S: Final = 0.3
 SILENT_S: Final = 3.0
@@ -169,7 +170,7 @@ class KeyReplacementTask:
         reported, change = self._view.key_facts.get(self._node), known.record
         if change.node_in_turn != self._node and reported is not None:
             return
-        held = await asyncio.to_thread(key_files.read_keys, self._folder)
+        held = await in_thread(key_files.read_keys, self._folder)
         if change.node_in_turn == self._node and not held.key_progress.has_taken(change):
             after = await self._keys_after_step(held, change)
             if after is None:
@@ -189,7 +190,7 @@ class KeyReplacementTask:
 
         If no other node has newer keys, the record in the database is false, and the replacement begins again.
         """
-        held = await asyncio.to_thread(key_files.read_keys, self._folder)
+        held = await in_thread(key_files.read_keys, self._folder)
         if missed_step(known.record, held.key_progress) and known.record.number > 1:
             others = _newest(await self._others(), held)
             if others is not None:
@@ -221,7 +222,7 @@ class KeyReplacementTask:
             node for node in holders(change, self._facts(), self._view.authority.up()) if node != self._node
         ]
         if not nodes_with_keys:
-            return await asyncio.to_thread(key_files.make_keys, self._context.identity.cluster_id, change.number)
+            return await in_thread(key_files.make_keys, self._context.identity.cluster_id, change.number)
         answers = await self._others(nodes_with_keys)
         return next((one.coming for one in answers if one.coming and one.coming.number == change.number), None)
 
@@ -276,11 +277,11 @@ class KeyReplacementTask:
         """Use newer keys that other nodes have sent. Raises OSError, ValueError and Damaged."""
         if not self._answers:
             return
-        held = await asyncio.to_thread(key_files.read_keys, self._folder)
+        held = await in_thread(key_files.read_keys, self._folder)
         newer = {node: one for node, (_, one) in self._answers.items() if age(one) > age(held)}
         if not newer:
             return  # the usual case; the check of the answers would load a large library
-        usable = await asyncio.to_thread(_complete, newer)
+        usable = await in_thread(_complete, newer)
         try:
             found = keys_to_take(held, usable, len(self._context.nodes()) - 1, works=works)
         except KeysContradict:
@@ -299,7 +300,7 @@ class KeyReplacementTask:
 
     async def _use(self, before: NodeKeys, after: NodeKeys) -> None:
         own = next(spec for spec in self._context.nodes() if spec.node == self._node)
-        await asyncio.to_thread(key_files.write_keys, self._folder, after, own)
+        await in_thread(key_files.write_keys, self._folder, after, own)
         await self._changed(_accepted(before) != _accepted(after))
 
     def _log_once(self, text: str) -> None:

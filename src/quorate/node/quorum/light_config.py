@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import importlib
 
 from quorate.model.problems import Problem, Refused, error
@@ -10,14 +9,15 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.light_address import LightKind
 from quorate.node.config.paths import FilePaths
 from quorate.ports.light_witness import LightWitness, WitnessLost
+from quorate.runtime.threads import in_thread
 
 CHECK_LIMIT_S = 10.0
 
 
 async def open_light(file_paths: FilePaths, kind: LightKind, path: str, cluster: str, limit_s: float) -> LightWitness:
     """Return the light witness of this cluster on a share or in an object store. Raises Refused."""
-    opening = await asyncio.to_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
-    opened: LightWitness = await asyncio.to_thread(
+    opening = await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
+    opened: LightWitness = await in_thread(
         lambda: opening.open_light_witness(kind, path, cluster, credentials=file_paths.light_witness, limit_s=limit_s)
     )
     return opened

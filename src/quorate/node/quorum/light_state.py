@@ -8,9 +8,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from quorate.files.disk_work import DiskWork
 from quorate.model.base import Value, decode, encode, replace
 from quorate.node.config.identity import write_file
+from quorate.runtime.disk_work import DiskWork
 
 LIMIT_S: Final = 5.0
 

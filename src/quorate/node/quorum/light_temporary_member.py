@@ -10,7 +10,6 @@ lost, because this node's own member has all of them.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import ipaddress
 import os
@@ -24,8 +23,9 @@ from quorate.model.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary, member_name, member_settings
 from quorate.node.etcd.temporary_member import listed_by, peer_list, temporary_member_certificate
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.lease_page import boot_time_s
 
 PROCESS: Final = "temporary-member"
 LISTED_LIMIT_S: Final = 5.0
@@ -59,10 +59,8 @@ class LightTemporaryMember:
         if not members:
             return "this node's database member does not list both voters"
         self._ended = False
-        await asyncio.to_thread(self._make_folder)
-        tls = await asyncio.to_thread(
-            temporary_member_certificate, context.file_paths, own, (other,), self._folder / "pki"
-        )
+        await in_thread(self._make_folder)
+        tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._folder / "pki")
         settings = member_settings(
             other,
             self._folder / member_name(other.node),
@@ -93,7 +91,7 @@ class LightTemporaryMember:
             for spec in context.nodes():
                 if spec.node != context.node:
                     self._address(spec, owned=False)
-        await asyncio.to_thread(shutil.rmtree, self._folder, ignore_errors=True)
+        await in_thread(shutil.rmtree, self._folder, ignore_errors=True)
         self.replaced_node, self._ended = None, True
 
     def _make_folder(self) -> None:

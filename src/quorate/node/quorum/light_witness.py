@@ -23,7 +23,6 @@ from quorate.core.quorum.light_witness import (
     may_remove_other_vote,
 )
 from quorate.core.quorum.light_witness_view import all_stopped_using_witness, has_head_start, wanted_holder
-from quorate.files.disk_work import DiskNotResponding
 from quorate.model import keys
 from quorate.model.base import Damaged, encode
 from quorate.model.messages.message import with_kind
@@ -41,7 +40,8 @@ from quorate.node.quorum.light_record import LightAccess
 from quorate.node.quorum.light_temporary_member import LightTemporaryMember
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.disk_work import DiskNotResponding
 
 VOTE_REMOVAL_LIMIT_S: Final = 10.0
 """Seconds to wait until the other node has removed this node's vote. etcd may need 5 s to remove a vote."""

@@ -28,10 +28,10 @@ from quorate.node.etcd.member import etcd_binary
 from quorate.node.log import log
 from quorate.node.quorum.witness_check import WitnessCheck
 from quorate.ports.store import StoreError
-from quorate.programs import python_module
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.lease_page import boot_time_s
 from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder, StorageProcessStatus
 
 HAND_OVER_LIMIT_S: Final = 3.0

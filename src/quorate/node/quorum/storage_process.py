@@ -43,7 +43,8 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.quorum.storage_server import QuorumStorageServer
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Evidence, Progress, QuorumStorage, StorageLost
-from quorate.wire.lease_page import BadLeasePage, LeaseReader, boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.lease_page import BadLeasePage, LeaseReader
 from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder
 
 NOTE_INTERVAL_S: Final = 5.0

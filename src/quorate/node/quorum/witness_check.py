@@ -16,7 +16,7 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import expires_at
 from quorate.node.store_client import tls_context
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 from quorate.wire.quorum_channel import StorageProcessStatus
 
 CHECK_INTERVAL_S: Final = 1.0

@@ -15,8 +15,8 @@ from typing import Final
 from quorate.adapters.packet_filter import AddressGuard, GuardError, GuardMissing
 from quorate.node.hardening import log
 from quorate.node.sentinel.holdings import Holdings
+from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import AddressHolding
-from quorate.wire.lease_page import boot_time_s
 
 TABLE: Final = "quorate"
 

@@ -30,7 +30,7 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.control_groups import end_control_group
 from quorate.files.unit_permissions import end_unit, forbid_start, stop_list_path
 from quorate.node.hardening import log
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.wire.holdings import (
     AddressHolding,
     BadHoldingMessage,

@@ -18,9 +18,9 @@ from quorate.node.hardening import log
 from quorate.node.sentinel.holdings import Holdings, close_handle, end_holding, in_ending_order
 from quorate.node.sentinel.processes import Children
 from quorate.node.sentinel.service_connection import listen
+from quorate.runtime.clock import boot_time_s
 from quorate.wire import holdings as messages
 from quorate.wire.holdings import Holding, OtherHolding
-from quorate.wire.lease_page import boot_time_s
 
 LEFTOVERS_LIMIT_S: Final = 2.0
 LEFTOVERS_RETRY_S: Final = 1.0

@@ -25,7 +25,7 @@ from quorate.node.sentinel.hand_over import BadHandOver, HandOver
 from quorate.node.sentinel.known_cluster import KnownCluster
 from quorate.node.sentinel.loop import SentinelLoop
 from quorate.node.sentinel.processes import ENDING_SIGNALS, end_with_parent
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 from quorate.wire import sentinel_channel as channel
 
 MODULE: Final = "quorate.node.sentinel.sentinel"

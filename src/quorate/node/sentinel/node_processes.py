@@ -26,10 +26,10 @@ from quorate.node.sentinel.holdings_server import HOST_PREFIX, HoldingsServer
 from quorate.node.sentinel.process_rights import ProcessRights
 from quorate.node.sentinel.processes import HANG_LIMIT_S, Child, Children, FormerChild
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group
-from quorate.programs import python_module
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import FORMER_PREFIX
-from quorate.wire.lease_page import boot_time_s
 
 SERVICE: Final = "service"
 SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")

@@ -42,10 +42,11 @@ from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import ENDING_SIGNALS
 from quorate.node.sentinel.service_connection import ServiceConnection
 from quorate.node.sentinel.watchdog import WatchdogFeeder
-from quorate.programs import RESTART_STATUS
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import RESTART_STATUS
 from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.lease_page import LeaseWriter, boot_time_s, incarnation_hash
+from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
 ENDS_RESOURCES: Final = "ending all programs and addresses"
 """The first words of the log line about this stop. The lab counts the lines with these words."""

@@ -21,6 +21,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.run_loop import RunLoop
+from quorate.runtime.threads import in_thread
 from quorate.schema.cluster import KeysAnswer
 from quorate.wire.sentinel_channel import RunConsole
 
@@ -61,7 +62,7 @@ class ApiListeners:
         with contextlib.suppress(TimeoutError):  # a node without a database or a lease needs an API, too
             async with asyncio.timeout(START_LIMIT_S):
                 await self._run_loop.lease_is_safe.wait()
-        server_type, tls_paths, bus_type = await asyncio.to_thread(_load_server)
+        server_type, tls_paths, bus_type = await in_thread(_load_server)
         context, api = self._context, self._api
         api.event_bus = bus_type(secrets.token_hex(4))
         if context.replica_updated_at:
@@ -70,7 +71,7 @@ class ApiListeners:
         addresses = set(context.own_spec().addresses.values())
         tcp = [(address, context.settings.api_port) for address in sorted(addresses)]
         tls = tls_paths.in_folder(context.file_paths.pki)
-        console = await asyncio.to_thread(_load_console, context)
+        console = await in_thread(_load_console, context)
         own_socket = console[1] if console is not None else None
         _log_problems(await self._server.start(api, context.file_paths.service_socket, tcp, tls, own_socket))
         self._own_addresses, self._door = addresses, console[0] if console is not None else None
@@ -150,7 +151,7 @@ class ApiListeners:
         Return None if the other node does not answer, or does not know this node.
         """
         if self._forwarder is None:
-            forwarder_type = await asyncio.to_thread(_load_forwarder)
+            forwarder_type = await in_thread(_load_forwarder)
             folder = self._context.file_paths.pki
             self._forwarder = forwarder_type((folder / "node.pem", folder / "node.key"), self._api.paths)
         answer = await self._forwarder.ask(node, "/v1/keys")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import importlib
 from collections.abc import Coroutine
 
@@ -49,7 +48,8 @@ from quorate.node.tasks.retention import RetentionTask
 from quorate.node.tasks.type_reports import TypeReportTask
 from quorate.node.tasks.unit_control import UnitControlTask
 from quorate.ports.store import StoreUnavailable
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 
 class BackgroundTasks:
@@ -183,7 +183,7 @@ class BackgroundTasks:
 
     async def _read_problems(self) -> tuple[Problem, ...]:
         """Return all present problems of the cluster. In a large cluster, that takes a thread a second."""
-        await asyncio.to_thread(importlib.import_module, "quorate.control.queries.status")  # large, so not at the start
+        await in_thread(importlib.import_module, "quorate.control.queries.status")  # large, so not at the start
         from quorate.control.execution.read_context import run_in_thread
         from quorate.control.queries.status import cluster_status
 
@@ -204,9 +204,9 @@ class BackgroundTasks:
         view = self._context.view
         cluster = view.cluster.record if view.cluster is not None else self._context.replica.cluster
         name, at = self._context.own_spec().name, self._context.wall_time()
-        return await asyncio.to_thread(pack, snapshot, cluster, name, at, "", "this node's copy")
+        return await in_thread(pack, snapshot, cluster, name, at, "", "this node's copy")
 
 
 async def _load_backup_code() -> None:
     """Load the code of backups in a thread. This code is large, so the service does not load it at its start."""
-    await asyncio.to_thread(importlib.import_module, "quorate.control.backup.backup")
+    await in_thread(importlib.import_module, "quorate.control.backup.backup")

@@ -7,7 +7,7 @@ from typing import Final
 from quorate.core.cluster_view import ClusterView
 from quorate.model.resources.workload import Assignment
 from quorate.node.log import log
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 REPEATED_S: Final = 1.0
 """The shortest time between two log lines about the same decision, in seconds."""

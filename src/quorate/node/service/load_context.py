@@ -18,8 +18,8 @@ from quorate.node.config.settings import load
 from quorate.node.context import NodeContext, key_prefix
 from quorate.node.log import log
 from quorate.node.store_client import PrefixedStore, tls_context
+from quorate.runtime.clock import boot_time_s
 from quorate.telemetry import Measurements
-from quorate.wire.lease_page import boot_time_s
 
 PREVENT_QUORUM = "QUORATE_PREVENT_QUORUM"
 """The environment variable of a node that must join an active cluster and never form one, if its value means "yes".

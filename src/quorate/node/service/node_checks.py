@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
 
 LIMIT_S: Final = 2.0
 """Seconds until a process that does not answer is killed. Nobody waits longer for its answer."""

@@ -19,7 +19,7 @@ from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.background import BackgroundTasks
 from quorate.node.service.link_wait import LinkWait, lost_addresses, working_addresses
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 
 class NodeProblems(LocalValue):

@@ -23,6 +23,7 @@ from quorate.node.log import log
 from quorate.node.tasks.disk_claims import claim_disks
 from quorate.node.tasks.group_keys import ATTRIBUTES, KEYS, GroupKeys
 from quorate.ports.store import StoreError, StoreUnavailable
+from quorate.runtime.threads import in_thread
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 
@@ -80,7 +81,7 @@ class ProgramRequests:
                 view = self._context.view
                 group = view.resources[message.resource_id].record.group
                 # To read the type of an OCF agent for the first time can take long.
-                primaries = await asyncio.to_thread(self._primaries, tuple(view.resources_of[group].values()))
+                primaries = await in_thread(self._primaries, tuple(view.resources_of[group].values()))
                 return ProgramAnswer(body=pacemaker_status(view, group, primaries))
             answer = self._keys.answer
             if message.request.path.startswith(ATTRIBUTES):

@@ -19,7 +19,7 @@ from quorate.node.service.own_eviction import OwnEviction
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.shutdown import Shutdown
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 _ABOUT_NODES: Final = (
     keys.SPEC_NODE,

@@ -17,7 +17,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.ports.store import Compacted, StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 READ_PAUSE_S: Final = 0.1
 READ_LIMIT_S: Final = 1.0

@@ -25,8 +25,8 @@ from quorate.node.service.decisions.outputs import (
 from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import carry_out
 from quorate.node.tasks.checkpoints import CheckpointTask
+from quorate.runtime.clock import boot_time_s
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.lease_page import boot_time_s
 
 
 class RunLoop:

@@ -42,7 +42,7 @@ from quorate.node.service.replication import Replication
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.sentinel_connection import SentinelConnection, SentinelMessages
 from quorate.node.service.shutdown import Shutdown
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 
 class Service:

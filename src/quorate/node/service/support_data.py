@@ -5,7 +5,6 @@ Administrators send these data to others. So all secrets of the cluster are repl
 
 from __future__ import annotations
 
-import asyncio
 import gzip
 import json
 import os
@@ -22,6 +21,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Refused, error, quoted
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.runtime.threads import in_thread
 from quorate.schema.support import LogFile, LogPart, LogRequest, MachineDescription
 
 PART_BYTES: Final = 1 << 21
@@ -62,12 +62,12 @@ class SupportData:
 
     async def describe(self, node: str, time_s: float) -> MachineDescription:
         """Return facts about this machine, and the names of its logs."""
-        facts, logs = await asyncio.to_thread(lambda: (self._facts(), tuple(self._logs())))
+        facts, logs = await in_thread(lambda: (self._facts(), tuple(self._logs())))
         return MachineDescription(node=node, time_s=time_s, facts=facts, logs=logs)
 
     async def read_log(self, request: LogRequest) -> LogPart:
         """Return the part of a log that ends at a certain byte. Raises Refused if there is no such log."""
-        return await asyncio.to_thread(self._read_log, request)
+        return await in_thread(self._read_log, request)
 
     def _facts(self) -> dict[str, str]:
         found = {name: _output(words) for name, words in PROGRAMS.items()}

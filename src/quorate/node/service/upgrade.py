@@ -20,7 +20,8 @@ from quorate.model.versions import Software
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.processor_priority import NICE
-from quorate.programs import python_module
+from quorate.runtime.own_programs import python_module
+from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ class UpgradeTask:
     async def _request(self, installed: str) -> None:
         """Request the upgrade of this node, as `quorate node upgrade` does."""
         # The code of commands is loaded only now, in a thread, so that the service starts fast.
-        await asyncio.to_thread(importlib.import_module, "quorate.control.nodes.upgrade_node")
+        await in_thread(importlib.import_module, "quorate.control.nodes.upgrade_node")
         from quorate.control.execution import executor
         from quorate.control.nodes.upgrade_node import upgrade_node
 
@@ -127,7 +128,7 @@ class UpgradeTask:
         answer = await self._ask(CopyState())
         if answer.problem:
             raise Refusal(answer.problem)
-        await _run(python, START_LIMIT_S, *await asyncio.to_thread(_trial))
+        await _run(python, START_LIMIT_S, *await in_thread(_trial))
 
     async def _ask(self, message: CopyState | ReplaceProgram, limit_s: float = ANSWER_LIMIT_S) -> StateCopied:
         """Send a message to the sentinel, and return its answer. Raises Refusal."""

@@ -53,6 +53,7 @@ from quorate.node.setup.force_quorum_plan import Plan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 
 RECORD_LIMIT_S: Final = 10.0
 LEADER_LIMIT_S: Final = 30.0
@@ -200,7 +201,7 @@ async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -
             settings = member_settings(
                 spec, data_dir, peers, cluster=plan.identity.cluster_id, timings=timings, tls=tls, new=False
             )
-            log = await asyncio.to_thread((folder / f"{member_name(spec.node)}.log").open, "wb")
+            log = await in_thread((folder / f"{member_name(spec.node)}.log").open, "wb")
             with log:
                 running.logs.append(Path(log.name))
                 running.processes.append(

@@ -29,6 +29,7 @@ from quorate.node.log import log
 from quorate.ports.alerts import AlertMessage, AlertSender
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 
 TICK_S: Final = 2.0
 QUIET_S: Final = 30.0
@@ -160,7 +161,7 @@ class AlertTask:
     async def _send(self, alert: Alert, receiver: AlertReceiver, phase: Phase) -> str:
         """Send one message. Return why that failed, or an empty text."""
         try:
-            secrets = await asyncio.to_thread(decrypt_secrets, receiver, self._secret_keys)
+            secrets = await in_thread(decrypt_secrets, receiver, self._secret_keys)
             cluster = self._view.cluster.record.name if self._view.cluster is not None else ""
             why = await self._sender.send(receiver, secrets, message_of(cluster, alert, phase))
         except CannotOpen as problem:

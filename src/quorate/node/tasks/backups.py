@@ -22,7 +22,6 @@ from quorate.adapters.backup_files import remove_old_backups, scheduled_name, wr
 from quorate.core.authority.authority_view import Known
 from quorate.core.backup_schedule import is_due
 from quorate.core.reasons import node_name
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupStatus
 from quorate.model.base import encode, replace
@@ -31,6 +30,7 @@ from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 CHECK_INTERVAL_S: Final = 5.0
 DISK_LIMIT_S: Final = 60.0

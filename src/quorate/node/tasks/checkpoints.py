@@ -27,7 +27,6 @@ from typing import Final
 from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
 from quorate.core.authority.authority_view import Known
 from quorate.core.group_run import BringOnline
-from quorate.files.disk_work import DiskWork
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState, FileTree
 from quorate.model.base import MutableState, field
 from quorate.model.resources.workload import ResourceSpec
@@ -36,8 +35,10 @@ from quorate.node.log import log
 from quorate.node.tasks.checkpoint_encryption import CheckpointCipher
 from quorate.node.tasks.checkpoint_store import CheckpointWriter, StoredCheckpoint, read_stored_checkpoint
 from quorate.ports.store import StoreError
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.threads import in_thread
 from quorate.wire.file_tree import pack_tree, unpack_tree
-from quorate.wire.lease_page import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
 DISK_LIMIT_S: Final = 10.0
@@ -169,8 +170,8 @@ class CheckpointTask:
                 log.info("checkpoint", detail=f"{point.path} is not changed, because it is newer than the saved files")
                 return
             if stored.state.chunks:
-                packed = await asyncio.to_thread(self._cipher.open, stored, own, point)
-                tree = await asyncio.to_thread(unpack_tree, packed, point.path)
+                packed = await in_thread(self._cipher.open, stored, own, point)
+                tree = await in_thread(unpack_tree, packed, point.path)
                 await watched.disk.run(lambda: write_tree(path, tree))
                 with contextlib.suppress(TreeTooLarge):  # the problem is reported when the file tree must be saved
                     watched.seen = await watched.disk.run(lambda: tree_metadata(path))
@@ -234,10 +235,10 @@ class CheckpointTask:
     async def _save(
         self, spec: ResourceSpec, point: Checkpoint, watched: _WatchedTree, tree: FileTree, limit: int
     ) -> bool:
-        packed = await asyncio.to_thread(pack_tree, tree)
+        packed = await in_thread(pack_tree, tree)
         if len(packed) > limit:
             raise TreeTooLarge(f"{point.path} is larger than {limit >> 10} KiB", len(packed))
-        digest, content = await asyncio.to_thread(self._cipher.close, packed, spec.id, point)
+        digest, content = await in_thread(self._cipher.close, packed, spec.id, point)
         former = await self._former(spec.id, point, watched)
         if former is not None and former.record.digest == digest and not former.record.problem:
             watched.state = former

@@ -6,7 +6,6 @@ files, and listens at the address.
 
 from __future__ import annotations
 
-import asyncio
 import importlib
 from collections.abc import Callable
 from typing import Final
@@ -23,6 +22,7 @@ from quorate.node.log import log
 from quorate.node.tasks.reports import Wake
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 60.0
 SET_BY: Final = "cluster"
@@ -67,16 +67,16 @@ class ClusterCertificateTask:
         if known.revision != self._used_revision:
             key = str(self._secret_keys.open(known.record.key, BINDING))
             paths = self._context.file_paths
-            await asyncio.to_thread(write_file, paths.cluster_key, key.encode())
-            await asyncio.to_thread(write_file, paths.cluster_certificate, known.record.certificate.encode())
+            await in_thread(write_file, paths.cluster_key, key.encode())
+            await in_thread(write_file, paths.cluster_certificate, known.record.certificate.encode())
             self._used_revision = known.revision
         self._use(addresses)
 
     async def _make(self, coordinator_revision: int) -> None:
         """Make a certificate with a new private key, and write it into the database."""
         view, folder = self._context.view, self._context.file_paths.pki
-        signing = await asyncio.to_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
-        certificate, key = await asyncio.to_thread(signing.sign_for_cluster, folder, certificate_names(view))
+        signing = await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
+        certificate, key = await in_thread(signing.sign_for_cluster, folder, certificate_names(view))
         made = make_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
         guards = (
             Unchanged(keys.COORDINATOR, coordinator_revision),

@@ -25,7 +25,7 @@ from quorate.model.quorum.configuration import MEMBER_NAME
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 60.0
 KEEP_S: Final = 600.0

@@ -13,7 +13,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.adapters import disk_ids
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Problem, error
@@ -22,6 +21,8 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown, Store
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.threads import in_thread
 from quorate.wire.program_requests import DONE, ProgramAnswer, refusal
 
 STORE_LIMIT_S: Final = 5.0
@@ -38,7 +39,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
     """Replace the claims of a resource, or refuse. `disks` has the UUID of each device. Raises StoreError, Damaged."""
     quorum = context.quorum_spec
     for device in disks if quorum.kind == "block_device" else ():
-        if await asyncio.to_thread(_is_same_device, device, quorum.path):
+        if await in_thread(_is_same_device, device, quorum.path):
             return refusal(423, error("disk_of_quorum", disk=device))
     wanted = dict.fromkeys(filter(None, disks.values()), resource)
     while (guards := owner_guards(context.view, context.node, resource)) is not None:

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import math
 import os
@@ -15,12 +14,13 @@ from typing import Final
 
 from quorate.control.execution.group_state import resource_fact
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.mounts import is_network_source
 from quorate.model.base import replace
 from quorate.model.quorum.store_member import FullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0
 WARN_PERCENT: Final = 90
@@ -90,7 +90,7 @@ class DiskSpaceTask:
         while True:
             found = await self._look((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
             if specs := self._resources_here():
-                for folder, resource in (await asyncio.to_thread(data_folders, specs, self._types())).items():
+                for folder, resource in (await in_thread(data_folders, specs, self._types())).items():
                     found += await self._look((folder,), resource, ENOUGH_DATA_BYTES)
             self.full = tuple(found)
             await self._context.rest(CHECK_INTERVAL_S)

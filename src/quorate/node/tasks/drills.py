@@ -7,7 +7,6 @@ before it causes the failure. So it never causes the same failure twice.
 
 from __future__ import annotations
 
-import asyncio
 import os
 from typing import Final
 
@@ -34,6 +33,7 @@ from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CarryOutDrill
 
 CHECK_INTERVAL_S: Final = 0.5
@@ -88,7 +88,7 @@ class DrillTask:
     async def _objections(self, drill: Drill, wall_s: float) -> str:
         """Return why the drill may not begin now; empty if it may."""
         present = self._view.copy_with_writes(())
-        found = await asyncio.to_thread(objections, present, drill, decision_time_at(present, wall_s, {}))
+        found = await in_thread(objections, present, drill, decision_time_at(present, wall_s, {}))
         return "; ".join(problem.what for problem in found)
 
     async def _begin(self, drill: Drill, wall_s: float) -> None:

@@ -39,7 +39,8 @@ from quorate.node.log import log
 from quorate.ports.fencing import AgentAnswer, FenceAgents
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.ports.store import OutcomeUnknown, StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 RETRY_S: Final = 30.0
 """Seconds between attempts to fence a node that is already down, if groups wait for the proof that it is off."""
@@ -159,7 +160,7 @@ class FencingTask:
         name = node_name(self._view, target.node)
         at, began = self._context.wall_time(), self._now()
         try:
-            secrets = await asyncio.to_thread(decrypt_secrets, device, self._secret_keys)
+            secrets = await in_thread(decrypt_secrets, device, self._secret_keys)
         except CannotOpen as problem:
             answer = AgentAnswer(None, str(problem))
         else:

@@ -24,7 +24,7 @@ from quorate.model.resources.group_data import GroupData
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_answer, refusal
 
 KEYS: Final = "/v1/keys"

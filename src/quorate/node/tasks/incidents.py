@@ -23,7 +23,7 @@ from quorate.model.records import Delete, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 INCIDENTS_KEPT: Final = 100
 PLANNED_MOVES_KEPT: Final = 100

@@ -13,6 +13,7 @@ from typing import Final
 
 from quorate.model.base import replace
 from quorate.node.context import NodeContext
+from quorate.runtime.threads import in_thread
 
 PAUSE_S: Final = 5.0
 
@@ -33,7 +34,7 @@ async def watch_installed_version(context: NodeContext) -> None:
     """Update what this node reports about its software. Never returns."""
     folder, membership = Path(sys.prefix), context.membership
     while True:
-        found = await asyncio.to_thread(installed_version, folder)
+        found = await in_thread(installed_version, folder)
         if found != membership.software.installed_version:
             membership.software = replace(membership.software, installed_version=found)
         await asyncio.sleep(PAUSE_S)

@@ -15,7 +15,8 @@ from quorate.files.start_notes import noted_resources
 from quorate.model import keys
 from quorate.node.context import NodeContext
 from quorate.node.tasks.reports import Wake
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
 """Seconds until an agent that has found something is asked again."""
@@ -52,7 +53,7 @@ class LeftoverTask:
     async def _search(self) -> bool:
         """Ask each agent whose turn it is. Return False if one of them must be asked again soon."""
         context, before, is_complete = self._context, dict(self.found), True
-        noted = await asyncio.to_thread(noted_resources, context.file_paths.start_notes)
+        noted = await in_thread(noted_resources, context.file_paths.start_notes)
 
         def wanted() -> dict[str, bool]:
             return resources_to_search(context.view, context.node, noted, context.wall_time_s())

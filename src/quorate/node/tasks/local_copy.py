@@ -19,7 +19,6 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.backup_files import read_backup, write_backup
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.model import keys
 from quorate.model.backup.archive import Backup, BackupArchive, BackupManifest
 from quorate.model.base import Damaged
@@ -28,8 +27,9 @@ from quorate.model.records import Snapshot
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.wire.backup_archive import read_archive
-from quorate.wire.lease_page import boot_time_s
 
 START_DELAY_S: Final = 5.0
 MIN_PAUSE_S: Final = 2.0

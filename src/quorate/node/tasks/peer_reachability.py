@@ -16,7 +16,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
-from quorate.wire.lease_page import boot_time_s
+from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_MEMBERS_EVERY: Final = 5

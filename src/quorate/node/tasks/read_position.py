@@ -6,7 +6,6 @@ consists of only three numbers, and is written to the disk within half a second.
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +14,7 @@ from quorate.model.base import Damaged, Value, decode, encode
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
+from quorate.runtime.threads import in_thread
 
 PAUSE_S: Final = 0.3
 READ_LIMIT_S: Final = 1.0
@@ -63,7 +63,7 @@ class ReadPositionTask:
             if reached != written:
                 written = reached
                 try:
-                    await asyncio.to_thread(write_file, self._path, encode(reached))
+                    await in_thread(write_file, self._path, encode(reached))
                 except OSError as problem:  # a full disk must not end the service
                     log.warning("store", detail=f"{self._path} cannot be written: {problem}")
 

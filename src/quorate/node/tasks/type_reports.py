@@ -6,7 +6,6 @@ trying, after another node has failed.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from typing import Final
 
@@ -18,6 +17,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import Wake, write_report
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0
 """Seconds between checks if the database does not change. Somebody may install or remove a type meanwhile."""
@@ -45,7 +45,7 @@ class TypeReportTask:
             if not self._context.is_up():
                 continue  # the admission of this node wakes this task again
             used = sorted({known.record.type for known in self._context.view.resources.values()})
-            report = await asyncio.to_thread(self._examine, used)
+            report = await in_thread(self._examine, used)
             try:
                 await self._report(replace(report, found=dict(self._found())))
             except StoreError as problem:

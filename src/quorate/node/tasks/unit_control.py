@@ -22,6 +22,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import Wake, write_report
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
 """Seconds between checks if the database does not change. Somebody may install or start a unit meanwhile."""
@@ -66,7 +67,7 @@ class UnitControlTask:
         found = {unit: await systemd.examine(unit) for unit in wanted if not is_needed_by_machine(unit)}
         forms = {unit: form for unit, (status, form) in found.items() if status.exists}
         # A unit that is masked or refused now stays under control, because it can be corrected at any time.
-        if await asyncio.to_thread(take_control, {unit: form.members for unit, form in forms.items()}):
+        if await in_thread(take_control, {unit: form.members for unit, form in forms.items()}):
             self._must_reload = True
         if self._must_reload:
             await systemd.reload()

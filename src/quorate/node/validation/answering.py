@@ -16,6 +16,7 @@ from quorate.node.validation.free_machine import measure_sync_ms, storage_proble
 from quorate.node.validation.probes import Listener, send_probes
 from quorate.node.validation.shared_disks import SharedDisks, keys_of, uses_of
 from quorate.node.validation.shared_locks import SharedLocks
+from quorate.runtime.threads import in_thread
 from quorate.schema.probes import ProbePlan
 from quorate.schema.validation import MachineFacts
 
@@ -37,11 +38,11 @@ async def machine_facts(file_paths: FilePaths, storage: Iterable[str] = ()) -> M
     except Refused:
         settings = Settings()  # the facts contain the problems of the settings
     ports, sync_ms = await asyncio.gather(
-        asyncio.to_thread(used_ports, settings, [one.address for one in facts.addresses]),
-        asyncio.to_thread(measure_sync_ms, file_paths),
+        in_thread(used_ports, settings, [one.address for one in facts.addresses]),
+        in_thread(measure_sync_ms, file_paths),
     )
     unfit = [problem for path in storage for problem in await storage_problems(path)]
-    disks, keys = await asyncio.to_thread(uses_of, storage), await asyncio.to_thread(keys_of, storage)
+    disks, keys = await in_thread(uses_of, storage), await in_thread(keys_of, storage)
     problems = (*facts.problems, *ports)
     return replace(facts, problems=problems, storage_problems=tuple(unfit), storage=keys, disks=disks, sync_ms=sync_ms)
 
@@ -73,27 +74,27 @@ async def answer(
         return
     plan = decode(line, ProbePlan, "plan")
     listener, locks = Listener(plan), SharedLocks(storage, plan.secret)
-    disks = await asyncio.to_thread(SharedDisks, plan.disks, plan.secret, plan.own)
+    disks = await in_thread(SharedDisks, plan.disks, plan.secret, plan.own)
     is_first = plan.own == 0 and not plan.has_nodes  # otherwise, a node holds the locks
     try:
         await listener.start()
         reserved = {}
         if is_first:
-            await asyncio.to_thread(locks.hold)
-            reserved = await asyncio.to_thread(disks.hold)
+            await in_thread(locks.hold)
+            reserved = await in_thread(disks.hold)
         send(Listening(names=await resolve(target.host_name for target in plan.machines)))
         if await _next_line(lines):
-            tried = await asyncio.to_thread(locks.attempt) if not is_first else {}
-            reserved = await asyncio.to_thread(disks.attempt) if plan.own else reserved
+            tried = await in_thread(locks.attempt) if not is_first else {}
+            reserved = await in_thread(disks.attempt) if plan.own else reserved
             sent = await send_probes(plan, {one.address: one.mtu for one in facts.addresses})
             send(replace(sent, locks=tried, reservations=reserved))
         if await _next_line(lines):
-            await asyncio.to_thread(disks.close)  # before the answer, because this command may be killed after it
+            await in_thread(disks.close)  # before the answer, because this command may be killed after it
             send(listener.heard())
     finally:
         listener.stop()
-        await asyncio.to_thread(disks.close)
-        await asyncio.to_thread(locks.close)
+        await in_thread(disks.close)
+        await in_thread(locks.close)
 
 
 async def _next_line(lines: asyncio.StreamReader) -> bytes:

@@ -30,6 +30,7 @@ from quorate.node.config.identity import load_identity
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.etcd.release_check import ANSWER_LIMIT_S, parse_version, unusable_etcd
+from quorate.runtime.threads import in_thread
 from quorate.schema.validation import MachineAddress, MachineFacts
 
 PROGRAMS: Final = ("podman", "virsh", "vgs", "exportfs", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
@@ -49,7 +50,7 @@ async def collect_facts(file_paths: FilePaths) -> MachineFacts:
     """Return what this machine knows about itself. The function takes about half a second."""
     host_name = socket.gethostname()
     addresses, resolved, facts = await asyncio.gather(
-        _own_addresses(), resolve([host_name]), asyncio.to_thread(_read_facts, file_paths, host_name)
+        _own_addresses(), resolve([host_name]), in_thread(_read_facts, file_paths, host_name)
     )
     own_name_addresses = resolved.get(host_name, ())
     return replace(facts, addresses=addresses, own_name_addresses=own_name_addresses, wall_time_s=wall_time_s())

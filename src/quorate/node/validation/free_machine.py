@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import tempfile
 import time
@@ -16,6 +15,7 @@ from quorate.model.quorum.configuration import StorageKind
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.quorum.storage_check import quorum_storage_problems
+from quorate.runtime.threads import in_thread
 
 WRITES: Final = 100
 WRITE_BYTES: Final = 4096
@@ -37,7 +37,7 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
 
     A folder gets a small file for a moment. On a disk, nothing is changed.
     """
-    kind: StorageKind = "block_device" if await asyncio.to_thread(Path(path).is_block_device) else "directory"
+    kind: StorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
     return await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
 
 

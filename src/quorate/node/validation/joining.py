@@ -5,7 +5,6 @@ The nodes need no SSH. They answer at the API, and their sentinels answer packet
 
 from __future__ import annotations
 
-import asyncio
 import ipaddress
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
@@ -15,6 +14,7 @@ from quorate.core.validation.measurements import Measurements
 from quorate.model.base import LocalValue, replace
 from quorate.model.enrolment import EnrolmentRequest
 from quorate.node.config.settings import Settings
+from quorate.runtime.threads import in_thread
 from quorate.schema.objects import ClusterStatus
 from quorate.schema.probes import JoiningAnswer, JoiningCheck, ProbePlan, Target
 from quorate.schema.validation import MachineFacts, ValidationReport
@@ -65,7 +65,7 @@ class RunningCluster(LocalValue, dict=True):
     async def check(self, plan: ProbePlan, machines: Mapping[str, MachineFacts]) -> JoiningAnswer:
         """Let the nodes send packets to these machines, and ask if the cluster would accept them."""
         requests = {name: self._request(facts) for name, facts in machines.items()}
-        return await asyncio.to_thread(self.ask, JoiningCheck(plan=plan, machines=requests))
+        return await in_thread(self.ask, JoiningCheck(plan=plan, machines=requests))
 
     def _request(self, facts: MachineFacts) -> EnrolmentRequest:
         """Return the request with which a machine would join. Its name in the cluster is its host name."""

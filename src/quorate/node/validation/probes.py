@@ -21,8 +21,8 @@ from collections.abc import Callable, Mapping
 from typing import Final, cast
 
 from quorate.node.validation.dialogue import HeardProbe, HeardProbes
+from quorate.runtime.overriding import override
 from quorate.schema.probes import ProbePlan, SentProbe, SentProbes
-from quorate.sdk.overriding import override
 
 SMALL_PACKETS: Final = 50
 LARGE_PACKETS: Final = 5

@@ -57,6 +57,7 @@ from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessFolder, witness_folders, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.routes import WitnessRoutes
+from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
 """Seconds between two checks whether a node lists a member for this witness host.
@@ -191,7 +192,7 @@ class WitnessedCluster:
         Wait for the answers of the nodes. As long as no node needs the member, the wait does no harm.
         """
         try:
-            own = await asyncio.to_thread(read_log_end, self._folder.data(member))
+            own = await in_thread(read_log_end, self._folder.data(member))
         except UnreadableLog as problem:
             self._log_once(f"the age of the data on this disk is not known: {problem}")
             return True
@@ -331,7 +332,7 @@ class WitnessedCluster:
 
         Return True while a replacement is not finished.
         """
-        answer = await asyncio.to_thread(ask_for_keys, self._folder, self._record)
+        answer = await in_thread(ask_for_keys, self._folder, self._record)
         if answer is None:
             return False
         if answer.key_progress != self._record.key_progress or self._folder.certificate_expires():

@@ -14,11 +14,11 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, TypeVar
 
-from quorate.files.disk_work import DiskNotResponding, DiskWork
 from quorate.files.paths import flush_folder, locate_file, read_start, write_file
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import STANDBY_MARK, VERSION
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 T = TypeVar("T")

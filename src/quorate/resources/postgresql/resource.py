@@ -41,7 +41,7 @@ from quorate.resources.postgresql.server import (
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.program_checks import check_program
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
 

@@ -21,7 +21,7 @@ from quorate.resources.program_checks import check_program
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import NOBODY, NoAnswer, Server
 from quorate.resources.redis.state import READ, RedisState, read_state
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 

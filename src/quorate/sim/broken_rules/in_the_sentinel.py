@@ -10,7 +10,7 @@ from quorate.core.authority.lease import Effect, Lease, LeaseMoved
 from quorate.core.authority.messages import Acknowledgement, Peer, Renewal
 from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
 from quorate.node.sentinel.loop import LoopState, SentinelLoop
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 
 
 class LeaseFromReceipt(Lease):

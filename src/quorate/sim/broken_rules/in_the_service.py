@@ -24,7 +24,7 @@ from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import Committed, KeyValue, Position, Snapshot
 from quorate.model.resources.workload import NO_FLAGS, GroupSpec, ResourceFlags, ResourceState
 from quorate.node.service.decisions.loop import ServiceDecisions
-from quorate.sdk.overriding import override
+from quorate.runtime.overriding import override
 from quorate.sim.member_disk import MemberDisk
 
 # -------------------------------------------------------------------- the node's own membership

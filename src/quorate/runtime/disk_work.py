@@ -7,9 +7,10 @@ the number of threads does not grow. The thread is a daemon, so a process that e
 from __future__ import annotations
 
 import asyncio
-import threading
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any, TypeVar
+
+from quorate.runtime.threads import start_thread
 
 T = TypeVar("T")
 
@@ -24,7 +25,7 @@ class DiskWork:
     def __init__(self, name: str, limit_s: float) -> None:
         self._name = name
         self._limit_s = limit_s
-        self._busy: asyncio.Future[object] | None = None
+        self._busy: asyncio.Future[Any] | None = None
 
     async def run(self, work: Callable[[], T]) -> T:
         """Run the function `work` in the thread, and return its result.
@@ -33,31 +34,8 @@ class DiskWork:
         """
         if self._busy is not None and not self._busy.done():
             raise DiskNotResponding(f"{self._name} does not answer")
-        loop = asyncio.get_running_loop()
-        done: asyncio.Future[T] = loop.create_future()
-        self._busy = done  # type: ignore[assignment] # only its method `done` is used
-
-        def settle(result: T | None, problem: BaseException | None) -> None:
-            if done.done():
-                return
-            if problem is not None:
-                done.set_exception(problem)
-            else:
-                done.set_result(result)  # type: ignore[arg-type] # what the work returned
-
-        def carry_out() -> None:
-            try:
-                result, problem = work(), None
-            except BaseException as raised:  # noqa: BLE001 - it is passed on to the caller of `run`
-                result, problem = None, raised
-            try:
-                loop.call_soon_threadsafe(settle, result, problem)
-            except RuntimeError:
-                return  # the loop is closed, so no caller waits any more
-
-        threading.Thread(target=carry_out, name=self._name, daemon=True).start()
+        self._busy = done = start_thread(work, daemon=True)
         try:
             return await asyncio.wait_for(asyncio.shield(done), self._limit_s)
         except TimeoutError as late:
-            done.add_done_callback(lambda future: future.cancelled() or future.exception())
             raise DiskNotResponding(f"{self._name} has not answered for {self._limit_s:g} s") from late

@@ -1,0 +1,95 @@
+"""Run blocking work in a thread, so that unimportant work never delays important work.
+
+A task belongs to a `Pool`, which limits the threads of all its tasks, and of the tasks that they start. A task without
+a pool gets a thread at once. That is right for a failover, and for a process that does only one thing.
+
+Nothing can end a thread from outside. So long work calls `stop_if_abandoned` between its steps, and work keeps its
+place in the pool until it has really ended.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import threading
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar, copy_context
+from functools import partial
+from typing import Final, ParamSpec, TypeVar
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+
+class Abandoned(BaseException):
+    """Ends work in a thread for which nobody waits any more. Like a cancellation, it is not an error of the work."""
+
+
+class Pool:
+    """Lets at most `threads` pieces of work run at a time. Each of them also needs a place in the pool `within`."""
+
+    def __init__(self, threads: int, *, within: Pool | None = None) -> None:
+        self._places = asyncio.Semaphore(threads)
+        self._within = within
+
+    async def take_place(self, places: contextlib.ExitStack) -> None:
+        """Wait for a free place. It is free again when `places` is closed."""
+        await self._places.acquire()
+        places.callback(self._places.release)
+        if self._within is not None:
+            await self._within.take_place(places)
+
+
+_pool: Final = ContextVar[Pool | None]("pool", default=None)
+_abandoned: Final = ContextVar[threading.Event | None]("abandoned", default=None)
+
+
+@contextlib.contextmanager
+def belonging_to(pool: Pool | None) -> Iterator[None]:
+    """Let the present task, and all tasks that it starts inside this block, take their threads from `pool`."""
+    former = _pool.set(pool)
+    try:
+        yield
+    finally:
+        _pool.reset(former)
+
+
+async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+    """Run `work` in a thread of the present task's pool. Return its result, or raise its error."""
+    abandoned = threading.Event()
+    with contextlib.ExitStack() as places:
+        if (pool := _pool.get()) is not None:
+            await pool.take_place(places)
+        context = copy_context()
+        context.run(_abandoned.set, abandoned)
+        done = start_thread(partial(context.run, work, *arguments, **named))
+        taken = places.pop_all()
+    done.add_done_callback(lambda _: taken.close())
+    try:
+        return await asyncio.shield(done)
+    finally:
+        abandoned.set()
+
+
+def stop_if_abandoned() -> None:
+    """Raise Abandoned if this is work of `in_thread`, and its task has been cancelled."""
+    if (abandoned := _abandoned.get()) is not None and abandoned.is_set():
+        raise Abandoned
+
+
+def start_thread(work: Callable[[], T], *, daemon: bool = False) -> asyncio.Future[T]:
+    """Run `work` in a new thread, outside all pools. A process that ends does not wait for a `daemon`."""
+    loop = asyncio.get_running_loop()
+    done: asyncio.Future[T] = loop.create_future()
+    done.add_done_callback(lambda _: done.cancelled() or done.exception())  # it is no fault if nobody waits any more
+
+    def carry_out() -> None:
+        try:
+            settle = partial(done.set_result, work())
+        except BaseException as raised:  # noqa: BLE001 - it is passed on to the task that waits
+            settle = partial(done.set_exception, raised)
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(settle)
+
+    threading.Thread(target=carry_out, daemon=daemon).start()
+    return done
