@@ -7,7 +7,8 @@ import os
 import pwd
 import random
 import shutil
-import signal
+import subprocess
+import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -34,7 +35,6 @@ from real_nodes.postgresql_replicas import (
 from quorate.cli.property_values import given_properties
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
-from quorate.resources.postgresql.main_process import main_process
 from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.sdk.memory import MemoryContext
@@ -132,13 +132,52 @@ async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Rep
         pass
     assert await first.looks_alive()
     assert await first.is_alive()
-    main = main_process(first._server._folder, PORT)
-    os.kill(main, signal.SIGSTOP)
+    await first._server.run("/bin/sh", "-c", 'kill -STOP "$(head -n 1 "$0")"', f"{replicas.folder}/n1/postmaster.pid")
     assert not await first.looks_alive()
     with pytest.raises(ResourceFailed, match="main process of PostgreSQL hangs"):
         await first.is_alive()
     await first.terminate()
     await asyncio.gather(*busy)
+
+
+LISTENER = """
+import signal, socket, sys
+signal.signal(signal.SIGINT, lambda *_: print("SIGINT", flush=True))
+server = socket.create_server(sys.argv[1], family=socket.AF_UNIX)
+print("ready", flush=True)
+while (request := server.accept()[0].recv(1000)) != b"end":
+    if request:
+        print(request, flush=True)
+"""
+"""A program of root with a socket. It prints the signals and requests that it gets."""
+
+
+@pytest.mark.root
+async def test_user_of_the_database_cannot_lead_root_to_another_program(replicas: Replicas, tmp_path: Path) -> None:
+    first, address = replicas[1], str(tmp_path / "other")
+    await first.create()
+    await replicas.promote(1, 1)
+    other = await asyncio.create_subprocess_exec(sys.executable, "-c", LISTENER, address, stdout=subprocess.PIPE)
+    assert other.stdout is not None
+    try:
+        await other.stdout.readline()
+        socket = f"{(await ask(1, 'SHOW unix_socket_directories')).strip()}/.s.PGSQL.{PORT}"
+        attack = f"ln -sfn {address} {socket}; echo {other.pid} | tee {socket}.lock > postmaster.pid"
+        assert await ask(1, f"COPY (SELECT) TO PROGRAM '{attack}; cat'") == "COPY 1\n"
+        planted = await ask(1, f"COPY (SELECT) TO PROGRAM 'cat; touch {first._folders.run}/planted'")
+        first._server.disconnect("")
+        with pytest.raises(QueryFailed):
+            await first._server.query("SELECT 1")
+        assert not await first.looks_alive()
+        await first._server.stop()
+    finally:
+        _, writer = await asyncio.open_unix_connection(address)
+        writer.write(b"end")
+        writer.close()
+        got, _ = await other.communicate()
+    assert got == b""
+    assert "failed" in planted
+    assert not first._server.running
 
 
 @pytest.mark.root

@@ -282,7 +282,7 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
 
     await replicas[1].create()
     await replicas.promote(1, 1)
-    source = f"--pg1-path={replicas.folder}/n1 --pg1-port={PORT} --pg1-socket-path={replicas[1]._folders.run}"
+    source = f"--pg1-path={replicas.folder}/n1 --pg1-port={PORT} --pg1-socket-path={replicas[1]._folders.run}/socket"
     await as_postgres(f"cd / && {backrest} {source} stanza-create && {backrest} {source} backup")
     await replicas[2].rebuild(at(1))
     await replicas[1].acknowledge_by(("n2",), 1)

@@ -21,6 +21,8 @@ from quorate.sdk.replicated_type import Replica
 ROLE: Final = "quorate_replication"
 """The user of the database with whose rights the replicas log in to the primary."""
 
+SOCKET_FOLDER: Final = "socket"
+"""The only folder beside these files in which the user of the server can create files."""
 MAIN: Final = "postgresql.conf"
 REPLICATION: Final = "replication.conf"
 ACCESS: Final = "access.conf"
@@ -72,7 +74,7 @@ def fingerprint(settings: Settings) -> str:
 
 
 def main_file(settings: Settings, folder: str) -> str:
-    """Return the text of the main configuration file. `folder` is the folder of all these files, and of the socket."""
+    """Return the text of the main configuration file. `folder` is the folder of all these files."""
     given = (entry.partition("=") for entry in settings.settings)
     values = {
         **_DEFAULTS,
@@ -81,7 +83,7 @@ def main_file(settings: Settings, folder: str) -> str:
         "quorate.properties": fingerprint(settings),
         "hba_file": f"{folder}/{ACCESS}",
         "ident_file": f"{folder}/{USER_NAMES}",
-        "unix_socket_directories": folder,
+        "unix_socket_directories": f"{folder}/{SOCKET_FOLDER}",
         "listen_addresses": ", ".join(settings.listen_addresses),
         "port": str(settings.port),
         "shared_preload_libraries": ", ".join(settings.preload),
@@ -143,7 +145,14 @@ def connection(primary: Replica, settings: Settings, folder: str, name: str, pas
 
 def local_connection(settings: Settings, folder: str) -> str:
     """Return how the resource reaches its own server, as administrator."""
-    values = {"host": folder, "port": str(settings.port), "user": settings.user, "dbname": "postgres"}
+    values = {
+        "host": f"{folder}/{SOCKET_FOLDER}",
+        "port": str(settings.port),
+        "user": settings.user,
+        "dbname": "postgres",
+        "requirepeer": settings.user,  # this user can replace the socket by a link to a server that trusts root
+        "password": "none",  # otherwise libpq gives a password of root's .pgpass to a server that asks for one
+    }
     return _connection(values, LOCAL_SESSION)
 
 

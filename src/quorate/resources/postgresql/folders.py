@@ -16,6 +16,7 @@ from typing import Final, TypeVar
 
 from quorate.files.paths import flush_folder, locate_file, read_start, write_file
 from quorate.model.base import LocalValue
+from quorate.resources.postgresql.configuration import SOCKET_FOLDER
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import STANDBY_MARK, VERSION
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -24,7 +25,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 T = TypeVar("T")
 
 RUN_FOLDER: Final = Path("/run/quorate/postgresql")
-"""Has a folder for each resource, with its configuration and its socket."""
+"""Has a folder for each resource, with its configuration and the folder of its socket. Root owns it."""
 INCOMPLETE: Final = ".incomplete"
 """The end of the name of the note. The rest is the name of the data folder."""
 DISK_LIMIT_S: Final = 30.0
@@ -144,7 +145,8 @@ class Folders:
 
         def work() -> None:
             user = pwd.getpwnam(settings.user)
-            with locate_file(str(self.run), make_folders=True) as location:
+            with locate_file(str(self.run / SOCKET_FOLDER), make_folders=True) as location:
+                os.chown(self.run, os.geteuid(), os.getegid())  # before an upgrade, it belonged to the user
                 with contextlib.suppress(FileExistsError):
                     os.mkdir(location.name, 0o755, dir_fd=location.folder)
                 os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)

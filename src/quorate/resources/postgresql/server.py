@@ -8,22 +8,20 @@ former server has certainly ended. A server that somebody else has started still
 from __future__ import annotations
 
 import asyncio
-import os
-import signal
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, local_connection, stretched
-from quorate.resources.postgresql.main_process import accepts_clients, main_process
+from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, local_connection, stretched
+from quorate.resources.postgresql.main_process import accepts_clients
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.start_messages import reason_in
 from quorate.resources.postgresql.statements import IS_PAUSED
-from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
+from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, ResourceFailed
 
 VERSION: Final = "15"
@@ -40,14 +38,17 @@ STANDBY_MARK: Final = "quorate.standby"
 file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
 START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5; shift 5
 cd "$data" || exit
-if [ "$(sed -n 5p postmaster.pid 2>/dev/null)" = "$own" ]; then rm postmaster.pid; fi
-rm -f "$own"/.s.PGSQL.*.lock # it has a process id, too
+case $(sed -n 5p postmaster.pid 2>/dev/null)/ in "$own"/*) rm postmaster.pid; esac
+rm -f "$own"/{SOCKET_FOLDER}/.s.PGSQL.*.lock # it has a process id, too
 if [ "$standby" ]; then touch standby.signal {STANDBY_MARK}; fi
 # Settings of ALTER SYSTEM replace those of the configuration files, also a former primary.
 sed -E -i "$decided" postgresql.auto.conf
 # Left by a promotion that did not happen: the server would look for these generations.
 for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break; rm "pg_wal/$file"; done
 "$@" </dev/null 2>&1 | sed -uE "$filter" &"""
+STOP: Final = 'read -r main < "$1" && kill -INT "$main"'
+"""Asks the process in the lock file of the socket to stop. The user of the server can write any number there, so this
+runs with his rights, and never with those of root."""
 READ_SETTINGS: Final = f"""data=$1 file=$2; shift 2
 for name; do {PROGRAMS}/postgres -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
 """Prints the configured value of each named setting. It also reads the file of ALTER SYSTEM."""
@@ -60,7 +61,7 @@ DROPPED: Final = (
     "will regularly poll the pg_wal",
 )
 """Messages of the server that only repeat what the resource does with it, several times a second."""
-START_MESSAGES: Final = "start.log"
+START_MESSAGES: Final = f"{SOCKET_FOLDER}/start.log"
 """The file with a copy of the messages of the server until it is ready."""
 
 TELLS_TIMELINE: Final = "replication=database"
@@ -82,7 +83,7 @@ class Server:
     """One PostgreSQL server, which runs or not. `on_end` is called if it ends by itself."""
 
     def __init__(self, context: Context, settings: Settings, folder: Path, on_end: Callable[[], None]) -> None:
-        """`folder` has the configuration files and the socket of the server."""
+        """`folder` has the configuration files, and the folder with the socket of the server."""
         self.settings = settings
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self.raised_limits: Mapping[str, int] = {}
@@ -180,7 +181,11 @@ class Server:
 
     async def accepts_clients(self, limit_s: float) -> bool:
         """Return True if the main process of the server answers a new client in time."""
-        return await accepts_clients(self._folder, self.settings.port, limit_s)
+        return await accepts_clients(self._socket, self.settings.user, limit_s)
+
+    @property
+    def _socket(self) -> str:
+        return f"{self._folder}/{SOCKET_FOLDER}/.s.PGSQL.{self.settings.port}"
 
     async def session(self, kind: str = "") -> Session:
         """Return the lasting connection of this kind. Raise QueryFailed."""
@@ -227,9 +232,12 @@ class Server:
         self._runs = False
         self.disconnect(*self._sessions)
         try:
-            os.kill(main_process(self._folder, self.settings.port), signal.SIGINT)
-        except OSError as problem:
-            self._context.log(f"the main process of PostgreSQL cannot be reached: {problem}", level="warning")
+            end = await self.run("/bin/sh", "-c", STOP, "sh", f"{self._socket}.lock")
+            refusal = "" if end.exit_code == 0 else end.text
+        except (HoldRefused, ResourceFailed) as problem:
+            refusal = str(problem)
+        if refusal:
+            self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
         ended = asyncio.wait_for(self._ended.wait(), self.settings.stop_limit_ms / 1000)
