@@ -4,6 +4,8 @@ The node authority signs the certificates of etcd and of the REST server. The us
 the REST API, because etcd accepts every certificate of its own authority. No certificate says what its owner may do:
 the database knows nodes and people by their public keys (`control.execution.access`).
 
+A replicated resource has an authority of its own, which opens nothing of the cluster (decision 0225).
+
 The functions take and return certificates and keys as PEM bytes, and `write_files` writes such bytes to disk. Keys are
 EC P-256. No other module loads the library `cryptography` for certificates.
 """
@@ -36,9 +38,13 @@ BACKDATED_HOURS: Final = 24
 
 The clocks of two machines that meet for the first time may differ.
 """
+ALWAYS: Final = (dt.datetime(1970, 1, 1, tzinfo=dt.UTC), dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC))
+"""The validity of the certificates of resources (RFC 5280 §4.1.2.5). So no wrong clock can stop a replication."""
 
 NODE_UNIT, WITNESS_UNIT, USER_UNIT, CLUSTER_UNIT = "node", "witness", "user", "cluster"
 """The organisational units in certificates. Units only inform people who read a certificate; no decision uses them."""
+
+_Validity = tuple[dt.datetime, dt.datetime]
 
 
 class BadRequest(ValueError):
@@ -54,10 +60,37 @@ class Issued(LocalValue):
 
 def make_authority(common_name: str) -> Issued:
     """Return a new self-signed certificate authority, which cannot sign further authorities."""
-    key = ec.generate_private_key(ec.SECP256R1())
+    return _authority(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(AUTHORITY_DAYS))
+
+
+def derive_authority(seed: bytes, common_name: str) -> Issued:
+    """Return the authority of a resource. The same 32 random bytes give the same key on every node."""
+    return _authority(_derive_key(seed), common_name, ALWAYS)
+
+
+def derive_replica(authority: Issued, seed: bytes, common_name: str, node: str) -> Issued:
+    """Return the certificate and key with which the replica of a node is server and client of the other replicas."""
+    key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    subject = _subject(node, NameOID.COMMON_NAME, common_name)
+    return Issued(_sign_leaf(authority, key.public_key(), subject, ALWAYS, usage, None), _key_pem(key))
+
+
+def empty_revocation_list(authority: Issued) -> bytes:
+    """Return a list which says that an authority has revoked no certificate."""
+    issuer = x509.load_pem_x509_certificate(authority.certificate).subject
+    builder = x509.CertificateRevocationListBuilder().issuer_name(issuer).last_update(ALWAYS[0]).next_update(ALWAYS[1])
+    return builder.sign(_load_key(authority.key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+
+def _derive_key(seed: bytes) -> ec.EllipticCurvePrivateKey:
+    # With 255 bits and without zero, each number is a valid key of this curve.
+    return ec.derive_private_key((int.from_bytes(seed, "big") >> 1) + 1, ec.SECP256R1())
+
+
+def _authority(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validity) -> Issued:
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     builder = (
-        _builder(name, name, key.public_key(), _in_days(AUTHORITY_DAYS))
+        _builder(name, name, key.public_key(), valid)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_key_usage(signs_certificates=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
@@ -114,7 +147,11 @@ def sign_node(
     alternatives = x509.SubjectAlternativeName(
         [_general_name(host_name) for host_name in dict.fromkeys(host_names) if host_name]
     )
-    return _sign_leaf(authority, public, common_name, unit, _in_days(NODE_DAYS), usage, alternatives)
+    # etcd 3.4 takes the common name of a client's certificate as a user of etcd, and logs a warning at every request
+    # through its gateway. Therefore the certificate has the name of a node in another attribute (and among the
+    # alternative names).
+    subject = _subject(unit, NameOID.PSEUDONYM, common_name)
+    return _sign_leaf(authority, public, subject, _for_days(NODE_DAYS), usage, alternatives)
 
 
 def sign_cluster(authority: Issued, key: bytes, host_names: Iterable[str]) -> bytes:
@@ -122,9 +159,9 @@ def sign_cluster(authority: Issued, key: bytes, host_names: Iterable[str]) -> by
 
     It is no certificate of a client, so the database does not accept it.
     """
-    usage, until = [ExtendedKeyUsageOID.SERVER_AUTH], _in_days(CLUSTER_DAYS)
+    usage, subject = [ExtendedKeyUsageOID.SERVER_AUTH], _subject(CLUSTER_UNIT, NameOID.PSEUDONYM, "cluster")
     alternatives = x509.SubjectAlternativeName([_general_name(host_name) for host_name in host_names])
-    return _sign_leaf(authority, _load_key(key).public_key(), "cluster", CLUSTER_UNIT, until, usage, alternatives)
+    return _sign_leaf(authority, _load_key(key).public_key(), subject, _for_days(CLUSTER_DAYS), usage, alternatives)
 
 
 def belong_together(certificate: bytes, key: bytes) -> bool:
@@ -140,8 +177,9 @@ def belong_together(certificate: bytes, key: bytes) -> bool:
 
 def sign_user(authority: Issued, request: bytes, common_name: str, expires_s: int) -> bytes:
     """Return the certificate with which a person can use the API. Raises BadRequest."""
-    until, usage = dt.datetime.fromtimestamp(expires_s, dt.UTC), [ExtendedKeyUsageOID.CLIENT_AUTH]
-    return _sign_leaf(authority, _requested_key(request), common_name, USER_UNIT, until, usage, None)
+    valid, usage = _until(dt.datetime.fromtimestamp(expires_s, dt.UTC)), [ExtendedKeyUsageOID.CLIENT_AUTH]
+    subject = _subject(USER_UNIT, NameOID.COMMON_NAME, common_name)
+    return _sign_leaf(authority, _requested_key(request), subject, valid, usage, None)
 
 
 def matches(certificate: bytes, key: bytes) -> bool:
@@ -170,44 +208,43 @@ def write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, public: ec.EllipticCurvePublicKey, until: dt.datetime
+    subject: x509.Name, issuer: x509.Name, public: ec.EllipticCurvePublicKey, valid: _Validity
 ) -> x509.CertificateBuilder:
-    now = dt.datetime.now(dt.UTC)
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .public_key(public)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - dt.timedelta(hours=BACKDATED_HOURS))
-        .not_valid_after(until)
+        .not_valid_before(valid[0])
+        .not_valid_after(valid[1])
     )
 
 
-def _in_days(days: int) -> dt.datetime:
-    return dt.datetime.now(dt.UTC) + dt.timedelta(days=days)
+def _for_days(days: int) -> _Validity:
+    return _until(dt.datetime.now(dt.UTC) + dt.timedelta(days=days))
+
+
+def _until(end: dt.datetime) -> _Validity:
+    return dt.datetime.now(dt.UTC) - dt.timedelta(hours=BACKDATED_HOURS), end
+
+
+def _subject(unit: str, attribute: x509.ObjectIdentifier, name: str) -> x509.Name:
+    return x509.Name([x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, unit), x509.NameAttribute(attribute, name)])
 
 
 def _sign_leaf(
     authority: Issued,
     public: ec.EllipticCurvePublicKey,
-    common_name: str,
-    unit: str,
-    until: dt.datetime,
+    subject: x509.Name,
+    valid: _Validity,
     usage: list[x509.ObjectIdentifier],
     alternatives: x509.SubjectAlternativeName | None,
 ) -> bytes:
     signer = x509.load_pem_x509_certificate(authority.certificate)
     key = _load_key(authority.key)
-    # etcd 3.4 takes the common name of a client's certificate as a user of etcd, and logs a warning at every request
-    # through its gateway. Therefore the certificate has the name of a node in another attribute (and among the
-    # alternative names).
-    named = NameOID.COMMON_NAME if unit == USER_UNIT else NameOID.PSEUDONYM
-    subject = x509.Name(
-        [x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, unit), x509.NameAttribute(named, common_name)]
-    )
     builder = (
-        _builder(subject, signer.subject, public, until)
+        _builder(subject, signer.subject, public, valid)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_key_usage(signs_certificates=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)

@@ -49,6 +49,9 @@ def _settings(arguments: list[str]) -> HostSettings:
         "--secret-keys", default="/nowhere", type=Path, help="path of the node's keys for secret properties"
     )
     parser.add_argument(
+        "--heartbeat-keys", default="/nowhere", type=Path, help="path of the keys for the authorities of resources"
+    )
+    parser.add_argument(
         "--replicas", default="/nowhere", type=Path, help="folder with what the node must know about its replicas"
     )
     parser.add_argument(
@@ -63,6 +66,7 @@ def _settings(arguments: list[str]) -> HostSettings:
         guard=given.guard,
         end_limit_s=given.end_limit_ms / 1000,
         secret_keys=given.secret_keys,
+        heartbeat_keys=given.heartbeat_keys,
         replicas=given.replicas,
         start_notes=given.start_notes or given.socket.with_name("started"),
     )

@@ -22,6 +22,7 @@ from quorate.resource_host.start_notes import StartNotes
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
+from quorate.sdk.authority import Authority
 from quorate.sdk.facilities import Addresses, Processes
 from quorate.sdk.mounts import Mounts
 from quorate.sdk.reservations import Reservations
@@ -186,6 +187,11 @@ class InstanceContext(Context):
     @override
     def reservations(self) -> Reservations:
         return self._facilities.reservations
+
+    @property
+    @override
+    def authority(self) -> Authority:
+        return self._facilities.authority
 
     @override
     def log(self, text: str, *, level: LogLevel = "info") -> None:

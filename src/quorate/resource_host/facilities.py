@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
+from quorate.sdk.authority import Authority
 from quorate.sdk.facilities import Addresses, Processes
 from quorate.sdk.mounts import Mounts
 from quorate.sdk.reservations import Reservations
@@ -19,3 +20,4 @@ class Facilities(LocalValue):
     mounts: Mounts
     reservations: Reservations
     stored_values: StoredValues
+    authority: Authority

@@ -25,6 +25,7 @@ from quorate.resource_host.units import HostedUnits
 from quorate.resources import UnknownType, find_type
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
+    MemoryAuthority,
     MemoryMounts,
     MemoryProcesses,
     MemoryReservations,
@@ -82,6 +83,7 @@ class _LookingContext(RecordingContext):
         self.mounts = _VisibleMounts(world)
         self.reservations = MemoryReservations(world)
         self.stored_values = MemoryValues()
+        self.authority = MemoryAuthority()
 
 
 async def _answer(question: NodeQuestion) -> NodeAnswer:

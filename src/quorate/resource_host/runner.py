@@ -31,6 +31,7 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host import phases
 from quorate.resource_host.address_table import AddressTable
 from quorate.resource_host.addresses import HostedAddresses
+from quorate.resource_host.authority import DerivedAuthority
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.holdings import HoldingsClient
@@ -220,8 +221,8 @@ class Runner:
         mounts = HostedMounts(resource_id, self._holdings, lease_is_valid, log_output, ask)
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
-        stored_values = HostedValues(ask)
-        return Facilities(processes, addresses, units, mounts, reservations, stored_values)
+        authority = DerivedAuthority(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
+        return Facilities(processes, addresses, units, mounts, reservations, HostedValues(ask), authority)
 
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""

@@ -17,6 +17,8 @@ class HostSettings(LocalValue, kw_only=True):
     guard: str | None
     end_limit_s: float
     secret_keys: Path
+    heartbeat_keys: Path
+    """The file with the keys from which the authorities of resources are derived."""
     replicas: Path
     """The folder with what the node must know about its replicas after a restart."""
     start_notes: Path

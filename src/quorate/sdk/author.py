@@ -3,6 +3,7 @@
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
+from quorate.sdk.authority import Authority, Credentials, NoCredentials
 from quorate.sdk.facilities import (
     Addresses,
     CallEnd,
@@ -37,6 +38,7 @@ from quorate.sdk.units import UnitFailed, UnitMissing, Units
 
 __all__ = (
     "Addresses",
+    "Authority",
     "CallEnd",
     "CannotComeOnlineAnywhere",
     "CannotComeOnlineHere",
@@ -44,6 +46,7 @@ __all__ = (
     "CannotReserve",
     "CannotStart",
     "Context",
+    "Credentials",
     "DeviceMissing",
     "FacilityError",
     "HeldProcess",
@@ -52,6 +55,7 @@ __all__ = (
     "MissingForNow",
     "MountFailed",
     "Mounts",
+    "NoCredentials",
     "NoInterface",
     "NodeCheck",
     "NotStored",

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.overriding import override
+from quorate.sdk.authority import Authority, Credentials
 from quorate.sdk.facilities import (
     SHORT_FAULT_MS,
     Addresses,
@@ -354,6 +355,25 @@ class MemoryValues(StoredValues):
             self.values[name] = value
 
 
+class MemoryAuthority(Authority):
+    """The twin of the facility for certificates. They are only words. Raise `number` to replace the keys."""
+
+    def __init__(self) -> None:
+        self.number = 1
+
+    @override
+    async def credentials(self, common_name: str) -> Credentials:
+        issuer = f"authority {self.number}"
+        return Credentials(
+            authorities=f"{issuer}\n",
+            issuers=(issuer,),
+            revocation_lists=f"list of {issuer}\n",
+            certificate=f"{common_name}, signed by {issuer}\n",
+            key=f"key {self.number}\n",
+            passwords=(f"password{self.number}",),
+        )
+
+
 class MemoryReservations(Reservations):
     """The twin of the facility for reservations of disks."""
 
@@ -444,6 +464,7 @@ class MemoryContext(RecordingContext):
         self.units = MemoryUnits(world)
         self.mounts = MemoryMounts(world)
         self.stored_values = MemoryValues()
+        self.authority: Authority = MemoryAuthority()
         self.reservations = MemoryReservations(world)
         self.world = world
 

@@ -33,6 +33,7 @@ import msgspec
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
+from quorate.sdk.authority import Authority
 from quorate.sdk.facilities import Addresses, Processes
 from quorate.sdk.mounts import Mounts
 from quorate.sdk.reservations import Reservations
@@ -161,6 +162,11 @@ class Context(Protocol):
     @property
     def reservations(self) -> Reservations:
         """Return the facility that reserves the resource's disks."""
+        ...
+
+    @property
+    def authority(self) -> Authority:
+        """Return the facility that gives the replicas of the resource their certificates."""
         ...
 
     async def wait_until_ready(self) -> None:

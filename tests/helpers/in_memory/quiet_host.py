@@ -15,6 +15,7 @@ from quorate.resource_host.start_notes import StartNotes
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,
+    MemoryAuthority,
     MemoryMounts,
     MemoryProcesses,
     MemoryReservations,
@@ -70,6 +71,7 @@ class QuietHost(ResourceHost):
             MemoryMounts(world),
             MemoryReservations(world),
             MemoryValues(),
+            MemoryAuthority(),
         )
 
     @override

@@ -24,6 +24,7 @@ UNITS: Final = "sdk/units.py"
 MOUNTS: Final = "sdk/mounts.py"
 STORED_VALUES: Final = "sdk/stored_values.py"
 RESERVATIONS: Final = "sdk/reservations.py"
+AUTHORITY: Final = "sdk/authority.py"
 MANIFEST: Final = "model/resources/resource_type.py"
 PROPERTIES: Final = "model/resources/properties.py"
 
@@ -51,6 +52,8 @@ SECTIONS: Final = (
     ("Another replica", REPLICATED, "Replica"),
     ("How a replica becomes primary", REPLICATED, "Promotion"),
     ("The position of a replica", REPLICATED, "ReplicaPosition"),
+    ("Certificates for replicas", AUTHORITY, "Authority"),
+    ("The credentials of a replica", AUTHORITY, "Credentials"),
 )
 """The title of each section, with the module and the class that it describes."""
 
@@ -74,7 +77,7 @@ def page() -> str:
         found = _classes(module)[name]
         text += [f"## {title}: `{name}`", "", _words(found), "", *_members(found), ""]
     text += ["## Errors", ""]
-    for module in (TYPE, FACILITIES, UNITS, MOUNTS, RESERVATIONS):
+    for module in (TYPE, FACILITIES, UNITS, MOUNTS, RESERVATIONS, AUTHORITY):
         text += [f"- `{name}`: {_words(found)}" for name, found in _classes(module).items() if _is_error(found)]
     return "\n".join(text) + "\n"
 

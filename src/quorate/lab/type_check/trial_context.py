@@ -4,14 +4,17 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from pathlib import Path
 
 from quorate.adapters.process.launcher import Launcher
+from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.lab.type_check.trial_cluster import NODE, TrialCluster
 from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.address_table import AddressTable
 from quorate.resource_host.addresses import HostedAddresses
+from quorate.resource_host.authority import DerivedAuthority
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.mounts import HostedMounts
 from quorate.resource_host.processes import HostedProcesses
@@ -55,6 +58,8 @@ class LabContext(RecordingContext):
             self.resource_id, holdings, self._lease_is_valid, self.lines.append, self._cluster.answer
         )
         self.stored_values = HostedValues(self._cluster.answer)
+        key = os.urandom(HEARTBEAT_KEY_BYTES)
+        self.authority = DerivedAuthority(self.resource_id, NODE, lambda: key)
         self.reservations = HostedReservations(self.resource_id, self._lease_is_valid, self.lines.append)
 
     def _lease_is_valid(self) -> bool:

@@ -111,6 +111,7 @@ class NodeProcesses:
             *("--socket", str(paths.hosts / f"{name}.sock"), "--lease", str(paths.lease_page)),
             *("--holdings", str(paths.holdings_socket), "--guard", self._guard or "-"),
             *("--end-limit-ms", str(end_limit_ms), "--secret-keys", str(paths.secret_keys)),
+            *("--heartbeat-keys", str(paths.heartbeat_key)),
             *("--replicas", str(paths.replicas), "--start-notes", str(paths.start_notes)),
         )
 

@@ -1,0 +1,62 @@
+"""Derives the certificate authority of a resource from a key that all nodes share (decision 0225).
+
+That key is the heartbeat key. Only root on a node can read it, and its file says at each step of a replacement what the
+node uses (the first key) and what it accepts (all keys).
+"""
+
+# ruff: noqa: D102 - methods that override another one are documented at the original method
+
+from __future__ import annotations
+
+import hmac
+from collections.abc import Callable
+
+from quorate.files.key_names import HEARTBEAT_KEY_BYTES
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
+from quorate.sdk.authority import Authority, Credentials, NoCredentials
+
+
+class DerivedAuthority(Authority):
+    """The authority of one resource, as one node has it."""
+
+    def __init__(self, resource_id: str, node: str, read_keys: Callable[[], bytes]) -> None:
+        """`read_keys` returns the content of the file with the heartbeat keys, or raises OSError."""
+        self._resource_id, self._node, self._read_keys = resource_id, node, read_keys
+        self._made: dict[str, tuple[bytes, Credentials]] = {}
+        """The newest credentials for each common name, with the keys from which they were made."""
+
+    @override
+    async def credentials(self, common_name: str) -> Credentials:
+        try:
+            keys = await in_thread(self._read_keys)
+        except OSError as problem:
+            raise NoCredentials(f"the keys of the cluster cannot be read: {problem}") from problem
+        if not keys or len(keys) % HEARTBEAT_KEY_BYTES:
+            raise NoCredentials("the file with the heartbeat key is damaged")
+        if common_name not in self._made or self._made[common_name][0] != keys:
+            self._made[common_name] = keys, await in_thread(self._make, keys, common_name)
+        return self._made[common_name][1]
+
+    def _make(self, keys: bytes, common_name: str) -> Credentials:
+        from quorate.adapters import pki  # it takes 10 MB, and most hosts never need it
+
+        # The shared key is the message here. So no code that uses it as the key of an HMAC can reveal a result.
+        purpose = f"quorate resource {self._resource_id}".encode()
+        starts = range(0, len(keys), HEARTBEAT_KEY_BYTES)
+        roots = [hmac.digest(purpose, keys[at : at + HEARTBEAT_KEY_BYTES], "sha256") for at in starts]
+        names = tuple(f"Quorate resource {_derive(root, 'name').hex()[:16]}" for root in roots)
+        made = [pki.derive_authority(_derive(root, "authority"), name) for root, name in zip(roots, names, strict=True)]
+        own = pki.derive_replica(made[0], _derive(roots[0], f"node {self._node}"), common_name, self._node)
+        return Credentials(
+            authorities="".join(authority.certificate.decode() for authority in made),
+            issuers=names,
+            revocation_lists="".join(pki.empty_revocation_list(authority).decode() for authority in made),
+            certificate=own.certificate.decode(),
+            key=own.key.decode(),
+            passwords=tuple(_derive(root, "password").hex() for root in roots),
+        )
+
+
+def _derive(root: bytes, purpose: str) -> bytes:
+    return hmac.digest(root, purpose.encode(), "sha256")
