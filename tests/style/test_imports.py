@@ -29,6 +29,7 @@ HOMES = {
         "client.first_request",
         "client.links",
         "resource_host.health_check",
+        "runtime.http_clients",
         "web.service",
     ],
     "jinja2": ["web.templating"],

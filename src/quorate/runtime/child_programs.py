@@ -1,0 +1,227 @@
+"""Run a child program, always with a limit of time and of output (docs/decisions/0221).
+
+asyncio is imported late, because `quorate node run` starts a program and should not wait for this library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import IO, TYPE_CHECKING, Final, Literal
+
+from quorate.runtime.clock import boot_time_s
+
+if TYPE_CHECKING:
+    from asyncio.subprocess import Process
+
+MOST_BYTES: Final = 1_000_000
+DEATH_LIMIT_S: Final = 1.0
+"""The longest wait for a killed process. A process that waits for a disk in the kernel cannot die."""
+_STEP_S: Final = 0.1
+_ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dropped": subprocess.DEVNULL}
+
+
+@dataclass(frozen=True)
+class Ended:
+    """How a program ended. `status` is negative after a signal, and None if the program was killed at a limit."""
+
+    status: int | None
+    output: bytes
+    errors: bytes
+    words: str
+    """The same for people, such as "ended with status 1" or "did not end within 5 s"."""
+
+
+@dataclass(frozen=True)
+class ChildProgram:
+    """One run of a program in a session of its own. Its process group is killed at the end, and on cancellation."""
+
+    words: Sequence[str]
+    _: KW_ONLY
+    limit_s: float
+    most_bytes: int = MOST_BYTES
+    """The program is killed if it prints more, to its output or to its error output."""
+    keeps_end: bool = False
+    """Let a program that prints more run on, and keep the last `most_bytes`."""
+    input: bytes = b""
+    errors: Literal["apart", "in output", "dropped"] = "apart"
+    environment: Mapping[str, str] | None = None
+    folder: str | None = None
+    user: tuple[int, int] | None = None
+    """The numbers of the user and of its only group."""
+    descriptors: tuple[int, ...] = ()
+    linger_s: float = _STEP_S
+    """How long the children of an ended program may keep its output open."""
+    leaves_children: bool = False
+    """Do not kill the children of a program that has ended by itself. They can be servers, as those of `mount`."""
+    must_die: bool = False
+    """Wait for a killed program without a limit, because it is not safe to go on before it has gone."""
+
+    async def run(self) -> Ended:
+        """Run the program until it ends or reaches a limit. Raises OSError if it cannot start."""
+        import asyncio
+
+        loop, ready = asyncio.get_running_loop(), asyncio.Event()
+
+        async def follow(steps: Iterator[float]) -> None:
+            for wait_s in steps:
+                ready.clear()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(wait_s):
+                        await ready.wait()
+
+        with contextlib.ExitStack() as owned:
+            run = _Run(self, owned)
+            loop.add_reader(run.events, ready.set)
+            owned.callback(loop.remove_reader, run.events)
+            try:
+                await follow(run.living())
+            finally:
+                await follow(run.dying())
+        return run.result()
+
+    def run_blocking(self) -> Ended:
+        """Do the same as `run`, outside the event loop. Raises Abandoned if nobody waits for this thread any more."""
+        threads = sys.modules.get("quorate.runtime.threads")  # it loads asyncio; without it, no work is abandoned
+        with contextlib.ExitStack() as owned:
+            run = _Run(self, owned)
+            try:
+                for wait_s in run.living():
+                    run.events.poll(min(wait_s, _STEP_S))
+                    if threads is not None:
+                        threads.stop_if_abandoned()
+            finally:
+                for wait_s in run.dying():
+                    run.events.poll(wait_s)
+        return run.result()
+
+
+class _Run:
+    """A started program. `living` and `dying` never wait: they yield how long the caller may wait for `events`."""
+
+    def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
+        self._program, self._limit = program, ""
+        self.events = owned.enter_context(select.epoll())
+        user, group = program.user or (None, None)
+        self._process = process = subprocess.Popen(
+            program.words, env=program.environment, cwd=program.folder, pass_fds=program.descriptors,
+            stdin=subprocess.PIPE if program.input else subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=_ERRORS[program.errors], bufsize=0,
+            user=user, group=group, extra_groups=program.user and (), start_new_session=True,
+        )  # fmt: skip
+        owned.callback(self._let_go)
+        self._output, self._errors = bytearray(), bytearray()
+        self._pipes = {
+            pipe.fileno(): owned.enter_context(pipe) for pipe in (process.stdin, process.stdout, process.stderr) if pipe
+        }
+        for number, pipe in self._pipes.items():
+            os.set_blocking(number, False)
+            self.events.register(number, select.EPOLLOUT if pipe is process.stdin else select.EPOLLIN)
+        self._handle = os.pidfd_open(process.pid)
+        owned.callback(os.close, self._handle)
+        self.events.register(self._handle, select.EPOLLIN)
+
+    def living(self) -> Iterator[float]:
+        program, has_ended = self._program, False
+        end_s, unsent = boot_time_s() + program.limit_s, program.input
+        while True:
+            is_late = boot_time_s() >= end_s  # what the program has done until now still counts
+            for number, _ in self.events.poll(0):
+                if number == self._handle:
+                    has_ended, end_s = True, min(end_s, boot_time_s() + program.linger_s)
+                    self.events.unregister(number)
+                elif self._pipes[number] is self._process.stdin:
+                    try:
+                        unsent = unsent[os.write(number, unsent) :]
+                    except BrokenPipeError:
+                        unsent = b""
+                    if not unsent:
+                        self._close(number)
+                else:
+                    self._read(number)
+            if is_late and not has_ended:
+                self._limit = f"did not end within {program.limit_s:g} s"
+            if is_late or self._limit or (has_ended and not self._pipes):
+                break
+            yield max(0.0, end_s - boot_time_s())
+        if has_ended and program.leaves_children:
+            self._process.wait()
+
+    def _read(self, number: int) -> None:
+        kept = self._output if self._pipes[number] is self._process.stdout else self._errors
+        kept += (part := os.read(number, 1 << 16))
+        if not part:
+            self._close(number)
+        elif self._program.keeps_end:
+            del kept[: -self._program.most_bytes]
+        elif len(kept) > self._program.most_bytes:
+            self._limit = f"printed more than {self._program.most_bytes} bytes"
+
+    def _close(self, number: int) -> None:
+        self.events.unregister(number)
+        self._pipes.pop(number).close()
+
+    def dying(self) -> Iterator[float]:
+        self._kill()
+        for number in list(self._pipes):
+            self._close(number)
+        end_s = boot_time_s() + DEATH_LIMIT_S
+        while self._process.poll() is None and (self._program.must_die or boot_time_s() < end_s):
+            yield _STEP_S
+
+    def _kill(self) -> None:
+        if self._process.returncode is None:  # until the process is waited for, no other group can get its number
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(self._process.pid, signal.SIGKILL)
+
+    def _let_go(self) -> None:
+        self._kill()
+        if self._process.poll() is None:
+            threading.Thread(target=self._process.wait, daemon=True).start()
+
+    def result(self) -> Ended:
+        status = None if self._limit else self._process.returncode
+        return Ended(status, bytes(self._output), bytes(self._errors), self._limit or f"ended with status {status}")
+
+
+async def start_owned(
+    words: Sequence[str], *, output: IO[bytes] | None = None, descriptors: tuple[int, ...] = (), line_bytes: int = 0
+) -> Process:
+    """Start a program that runs until its owner calls `end_owned`, or until this process ends. Raises OSError.
+
+    The program writes to `output`, or where this process does. With `line_bytes`, it has no terminal, and the owner
+    talks to it through pipes, in lines of at most this length.
+    """
+    import asyncio
+
+    streams = subprocess.PIPE if line_bytes else output
+    return await asyncio.create_subprocess_exec(
+        "setpriv", "--pdeathsig", "KILL", "--", *words,
+        stdin=subprocess.PIPE if line_bytes else subprocess.DEVNULL, stdout=streams, stderr=streams,
+        pass_fds=descriptors, limit=line_bytes or 1, start_new_session=line_bytes > 0,
+    )  # fmt: skip
+
+
+async def end_owned(process: Process, limit_s: float) -> None:
+    """End a program of `start_owned`: with SIGTERM, and with SIGKILL after `limit_s` or on cancellation."""
+    import asyncio
+
+    try:
+        with contextlib.suppress(ProcessLookupError, TimeoutError):
+            if limit_s > 0:
+                process.terminate()
+                async with asyncio.timeout(limit_s):
+                    await process.wait()
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            process.kill()
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(DEATH_LIMIT_S):
+            await process.wait()

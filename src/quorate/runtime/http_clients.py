@@ -1,0 +1,177 @@
+"""Send HTTP requests, always with a limit of time and of size (docs/decisions/0221).
+
+The clients follow no redirection, use no proxy of the environment, and never unpack an answer. The library loads
+slowly, so a process that seldom sends a request imports this module late.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ssl
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextvars import ContextVar
+from dataclasses import KW_ONLY, dataclass, field
+from typing import Any, Final
+
+import httpx2
+
+from quorate.runtime.clock import boot_time_s
+
+_end_s: Final = ContextVar[float | None]("end_s", default=None)
+"""When the blocking request of this thread must end."""
+
+
+class NoAnswer(Exception):
+    """A request got no usable answer. If it `was_sent`, the server can have carried it out."""
+
+    def __init__(self, why: str, *, was_sent: bool = True, is_late: bool = False) -> None:
+        super().__init__(why)
+        self.was_sent, self.is_late = was_sent, is_late
+
+
+@dataclass(frozen=True)
+class HttpRequest:
+    """A request, and the limits of its answer."""
+
+    method: str
+    url: str
+    _: KW_ONLY
+    limit_s: float
+    """The limit for the whole request with its answer."""
+    most_bytes: int
+    connect_s: float | None = None
+    """A shorter limit for the TCP connection, and again for its TLS handshake."""
+    silence_s: float | None = None
+    """A shorter limit for each part of the answer."""
+    cuts: bool = False
+    """Return the first `most_bytes` of a longer answer, instead of raising NoAnswer."""
+    query: Mapping[str, str] | None = None
+    headers: Mapping[str, str] = field(default_factory=dict)
+    body: bytes | None = None
+    server_name: str = ""
+    """The name for which the server's certificate must be valid, if it is not the host of `url`."""
+
+
+@dataclass(frozen=True)
+class HttpAnswer:
+    """An answer. `certificate` is that of the server, as DER; only `HttpClient` gives it."""
+
+    status: int
+    content: bytes
+    certificate: bytes = b""
+
+
+class HttpClient:
+    """A client for coroutines. Call `aclose` after use.
+
+    `tls` is True for the authorities of the system, and False to accept any server. `transport` has the further
+    arguments of httpx2's transport, such as `uds`.
+    """
+
+    def __init__(self, tls: ssl.SSLContext | bool, **transport: Any) -> None:  # noqa: ANN401
+        transport = {"verify": tls, "trust_env": False, **transport}
+        self._http = httpx2.AsyncClient(transport=httpx2.AsyncHTTPTransport(**transport), trust_env=False)
+
+    async def aclose(self) -> None:
+        """Close all connections."""
+        await self._http.aclose()
+
+    async def send(self, request: HttpRequest) -> HttpAnswer:
+        """Return the answer to a request. Raises NoAnswer."""
+        import asyncio  # programs that use the blocking client do not load it
+
+        content = bytearray()
+        with _failures():
+            async with asyncio.timeout(request.limit_s), self.stream(request) as answer:
+                tls = answer.extensions["network_stream"].get_extra_info("ssl_object")
+                certificate = (tls and tls.getpeercert(binary_form=True)) or b""
+                async with contextlib.aclosing(answer.aiter_raw()) as parts:
+                    while _wants_more(request, content) and (part := await anext(parts, None)) is not None:
+                        content += part
+        return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]), certificate)
+
+    @contextlib.asynccontextmanager
+    async def stream(self, request: HttpRequest) -> AsyncIterator[httpx2.Response]:
+        """Begin an answer that has no end. The caller limits what it keeps of `aiter_raw`. Raises NoAnswer."""
+        connected = list[Any]()
+
+        async def close_after_failed_handshake(event: str, details: Mapping[str, Any]) -> None:
+            if event == "connection.connect_tcp.complete":
+                connected.append(details["return_value"])
+            elif event == "connection.start_tls.failed":  # httpx2 does not close it after a cancellation
+                await connected.pop().aclose()
+
+        with _failures():
+            async with self._http.stream(**_options(request, close_after_failed_handshake)) as answer:
+                yield answer
+
+
+class BlockingHttpClient:
+    """The same as `HttpClient`, for code outside an event loop. Call `close` after use."""
+
+    def __init__(self, tls: ssl.SSLContext | bool, **transport: Any) -> None:  # noqa: ANN401
+        transport = {"verify": tls, "trust_env": False, **transport}
+        self._http = httpx2.Client(transport=httpx2.HTTPTransport(**transport), trust_env=False)
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._http.close()
+
+    def send(self, request: HttpRequest) -> HttpAnswer:
+        """Return the answer to a request. Raises NoAnswer."""
+        content, former = bytearray(), _end_s.set(boot_time_s() + request.limit_s)
+        try:
+            with self.stream(request) as answer:
+                parts = answer.iter_raw()
+                while _wants_more(request, content) and (part := next(parts, None)) is not None:
+                    content += part
+        finally:
+            _end_s.reset(former)
+        return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]))
+
+    @contextlib.contextmanager
+    def stream(self, request: HttpRequest) -> Iterator[httpx2.Response]:
+        """Begin an answer that has no end. The caller limits what it keeps of `iter_raw`. Raises NoAnswer."""
+        with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
+            yield answer
+
+
+def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
+    """Let no read of a new connection wait beyond the end of its request. httpx2 limits only each single read."""
+    if event.startswith("connection.") and (connection := details.get("return_value")) is not None:
+        unlimited = connection.read
+
+        def read(max_bytes: int, timeout: float) -> bytes:
+            if (end_s := _end_s.get()) is not None and (timeout := min(timeout, end_s - boot_time_s())) <= 0:
+                raise TimeoutError
+            return bytes(unlimited(max_bytes, timeout))
+
+        connection.read = read
+
+
+def _options(request: HttpRequest, trace: object) -> dict[str, Any]:
+    return {
+        "method": request.method,
+        "url": request.url,
+        "params": request.query or None,
+        "headers": {**request.headers, "accept-encoding": "identity"},
+        "content": request.body,
+        "timeout": httpx2.Timeout(request.silence_s or request.limit_s, connect=request.connect_s or request.limit_s),
+        "extensions": {"trace": trace, "sni_hostname": request.server_name or None},
+    }
+
+
+def _wants_more(request: HttpRequest, content: bytearray) -> bool:
+    if len(content) > request.most_bytes and not request.cuts:
+        raise NoAnswer(f"the answer is larger than {request.most_bytes} bytes")
+    return len(content) < request.most_bytes or not request.cuts
+
+
+@contextlib.contextmanager
+def _failures() -> Iterator[None]:
+    try:
+        yield
+    except (httpx2.HTTPError, httpx2.InvalidURL, OSError) as problem:
+        not_sent = isinstance(problem, httpx2.ConnectError | httpx2.ConnectTimeout | httpx2.InvalidURL)
+        is_late = isinstance(problem, httpx2.TimeoutException | TimeoutError)
+        raise NoAnswer(str(problem) or "no answer", was_sent=not not_sent, is_late=is_late) from problem

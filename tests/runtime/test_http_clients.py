@@ -1,0 +1,90 @@
+"""An HTTP request has a limit for its whole time and for the size of its answer, whatever the server does."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import gc
+import gzip
+import os
+import socket
+from collections.abc import Awaitable, Callable
+
+import pytest
+from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
+
+from quorate.runtime.http_clients import BlockingHttpClient, HttpAnswer, HttpClient, HttpRequest, NoAnswer
+from quorate.runtime.threads import in_thread
+
+Send = Callable[[HttpRequest], Awaitable[HttpAnswer]]
+OK = b"HTTP/1.1 200 OK\r\n"
+
+
+async def send_as_coroutine(request: HttpRequest) -> HttpAnswer:
+    async with contextlib.aclosing(HttpClient(tls=False)) as client:
+        return await client.send(request)
+
+
+async def send_blocking(request: HttpRequest) -> HttpAnswer:
+    with contextlib.closing(BlockingHttpClient(tls=False)) as client:
+        return await in_thread(client.send, request)
+
+
+@pytest.fixture(params=[send_as_coroutine, send_blocking])
+def send(request: pytest.FixtureRequest) -> Send:
+    chosen: Send = request.param
+    return chosen
+
+
+def get(server: UnfriendlyServer, limit_s: float = 600.0, *, cuts: bool = False) -> HttpRequest:
+    return HttpRequest("GET", f"http://{server.address}/", limit_s=limit_s, most_bytes=2000, cuts=cuts)
+
+
+@pytest.mark.parametrize("start", [OK + b"Slow: ", OK + b"\r\n"], ids=["head", "body"])
+async def test_answer_that_drips_ends_at_the_limit_of_the_whole_request(send: Send, start: bytes) -> None:
+    with UnfriendlyServer(lambda: dripping(start)) as server, pytest.raises(NoAnswer) as raised:
+        await send(get(server, 0.3))
+    assert raised.value.is_late
+
+
+async def test_answer_without_end_is_refused_or_cut(send: Send) -> None:
+    with UnfriendlyServer(lambda: flooding(OK + b"\r\n")) as server:
+        with pytest.raises(NoAnswer, match="larger than 2000 bytes"):
+            await send(get(server))
+        assert await send(get(server, cuts=True)) == HttpAnswer(200, b"x" * 2000)
+
+
+async def test_answer_is_not_unpacked_and_no_proxy_is_used(send: Send, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", "")
+    packed = gzip.compress(bytes(1_000_000))
+    head = OK + b"Content-Encoding: gzip\r\nContent-Length: %d\r\n\r\n" % len(packed)
+    with UnfriendlyServer(lambda: [head, packed]) as server:
+        assert (await send(get(server))).content == packed
+    assert b"accept-encoding: identity" in server.requests[0].lower()
+
+
+async def test_failure_says_if_the_server_can_have_received_the_request(send: Send) -> None:
+    with UnfriendlyServer(lambda: [b"nonsense\r\n\r\n"]) as server, pytest.raises(NoAnswer) as lost:
+        await send(get(server))
+    with pytest.raises(NoAnswer) as refused:
+        await send(get(server))
+    assert (lost.value.was_sent, refused.value.was_sent) == (True, False)
+
+
+async def test_request_that_is_cancelled_at_any_moment_before_tls_leaves_no_socket_open() -> None:
+    with socket.create_server(("127.0.0.1", 0), backlog=128) as listener:  # the kernel accepts, and nobody answers
+        request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", limit_s=600, most_bytes=1)
+        gc.disable()
+        try:
+            before = set(os.listdir("/proc/self/fd"))  # noqa: PTH208
+            for rounds in range(40):
+                sending = asyncio.ensure_future(send_as_coroutine(request))
+                for _ in range(rounds):
+                    await asyncio.sleep(0)
+                sending.cancel()
+                await asyncio.wait([sending])
+                await asyncio.sleep(0)
+                assert set(os.listdir("/proc/self/fd")) <= before, f"cancelled after {rounds} rounds"  # noqa: PTH208
+        finally:
+            gc.enable()
