@@ -13,13 +13,13 @@ from in_memory.node_in_memory import make_pki, node_spec
 
 from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CertificateFiles, Forwarder
 from quorate.api.identity import TlsPaths, server_context
+from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.node.config.paths import FilePaths
-from quorate.wire.certificate import public_key_hash
 
 WHOLE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}"
 
@@ -40,7 +40,7 @@ async def node2(folder: Path, answer: bytes = WHOLE) -> AsyncIterator[tuple[Node
     server = await asyncio.start_server(serve, addresses[0], 0, ssl=server_context(tls))
     port = server.sockets[0].getsockname()[1]
     other = await asyncio.start_server(serve, addresses[1], port, ssl=server_context(tls))
-    key = public_key_hash(ssl.PEM_cert_to_DER_cert((FilePaths(folder).pki / key_names.NODE).read_text()))
+    key = read_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(folder).pki / key_names.NODE).read_text())).key_hash
     async with server, other:
         yield replace(node_spec(2), api_port=port, public_key=key), (tls.certificate, tls.key), asked
 

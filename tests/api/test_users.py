@@ -27,6 +27,7 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
 from quorate.api.server import ApiServer
+from quorate.certificates import read_certificate
 from quorate.client import NoConnection, open_cluster
 from quorate.files import key_names
 from quorate.model import keys
@@ -36,7 +37,6 @@ from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessKeys, WitnessLog
 from quorate.model.shared_keys import KeyFact
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_renewal import expires_at
 from quorate.schema.cluster import KeysAnswer
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import IssuedCertificate
@@ -221,7 +221,9 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
 
     assert (await asyncio.to_thread(fetch)).name == "ann"
     renewed = load_profiles()["alpha"]
-    before, after = (expires_at(ssl.PEM_cert_to_DER_cert(one)) for one in (certificate, renewed.certificate))
+    before, after = (
+        read_certificate(ssl.PEM_cert_to_DER_cert(one)).expires_at for one in (certificate, renewed.certificate)
+    )
     assert (after - before).days > 300
     assert renewed.certificate == (folder / "client.pem").read_text()
     assert (renewed.key, renewed.authority) == (key, authority)

@@ -17,7 +17,7 @@ import pytest
 import quorate
 
 HOMES = {
-    "cryptography": ["adapters.passwords", "adapters.pki", "adapters.sealing"],
+    "cryptography": ["adapters.passwords", "adapters.pki", "adapters.sealing", "certificates"],
     "h11": ["resource_host.program_http"],
     "h2": ["adapters.etcd.http2"],
     "httpx2": [
@@ -136,7 +136,7 @@ def test_loading_the_sentinel_loads_no_large_library(graph: grimp.ImportGraph) -
 
 
 def test_loading_the_service_loads_no_library_that_it_needs_later_or_never() -> None:
-    """cryptography needs 10 MB, and most services never sign anything. httpx2 delays the start."""
+    """A new service must renew its lease first. It loads these libraries afterwards, in a thread."""
     program = "import quorate.node.service.service, sys; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
     assert not {"cryptography", "httpx2"}.intersection(loaded)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import base64
 import random
-import ssl
 import struct
 import tempfile
 import time
@@ -56,7 +55,6 @@ from quorate.ports.quorum_storage import Claim, Progress
 from quorate.wire import (
     arp,
     backup_archive,
-    certificate,
     file_tree,
     heartbeat,
     holdings,
@@ -215,11 +213,6 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         lambda data: file_tree.unpack_tree(data, "it"), (zlib.compress(encode(TREE)),), (Damaged,)
     ),
     "seen members": Parser(seen_logs.decode, (seen_logs.encode({1: MemberLog("a", 2)}),), (ValueError,)),
-    "certificate": Parser(
-        lambda data: (certificate.public_key_hash(data), certificate.end_of_validity(data)),
-        (ssl.PEM_cert_to_DER_cert(pki.make_authority("it").certificate.decode()),),
-        (ValueError,),
-    ),
     "record": Parser(
         lambda data: decode(data, NodeSpec, "it"),
         (encode(NodeSpec(node=1, name="n", addresses={"a": "10.0.0.1"}, fabric_address="100.64.0.1")),),

@@ -7,7 +7,7 @@ the database knows nodes and people by their public keys (`control.execution.acc
 A replicated resource has an authority of its own, which opens nothing of the cluster (decision 0225).
 
 The functions take and return certificates and keys as PEM bytes, and `write_files` writes such bytes to disk. Keys are
-EC P-256. No other module loads the library `cryptography` for certificates.
+EC P-256. `quorate.certificates` reads certificates.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from quorate.certificates import read_certificate
 from quorate.files.paths import flush_folder
 from quorate.model.base import LocalValue
 from quorate.model.shared_keys import certificates
@@ -167,7 +168,9 @@ def sign_cluster(authority: Issued, key: bytes, host_names: Iterable[str]) -> by
 def belong_together(certificate: bytes, key: bytes) -> bool:
     """Return True if both can be read, and the private key is that of the certificate. Any kind of key is accepted."""
     try:
-        public = x509.load_pem_x509_certificate(certificate).public_key()
+        read = x509.load_pem_x509_certificate(certificate)
+        read_certificate(read.public_bytes(serialization.Encoding.DER))
+        public = read.public_key()
         private = serialization.load_pem_private_key(key, password=None)
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return False
@@ -185,7 +188,9 @@ def sign_user(authority: Issued, request: bytes, common_name: str, expires_s: in
 def matches(certificate: bytes, key: bytes) -> bool:
     """Return True if the certificate can be read and belongs to that private key."""
     try:
-        public = x509.load_pem_x509_certificate(certificate).public_key()
+        read = x509.load_pem_x509_certificate(certificate)
+        read_certificate(read.public_bytes(serialization.Encoding.DER))
+        public = read.public_key()
     except ValueError:
         return False
     return _public_bytes(public) == _public_bytes(_load_key(key).public_key())

@@ -2,7 +2,7 @@
 
 The method is AES-256-GCM. The purpose of a secret is part of its encryption, so that a secret of one object cannot be
 used for another object. The library `cryptography` is loaded when it is first needed, because it takes 10 MB and most
-processes never need it.
+resource hosts never need it.
 """
 
 from __future__ import annotations

@@ -12,13 +12,13 @@ from urllib.parse import quote
 
 import httpx2
 
+from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState, best_networks_first
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.runtime.overriding import override
-from quorate.wire.certificate import public_key_hash
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
 CONNECT_LIMIT_S: Final = 2.5
@@ -104,7 +104,11 @@ class _NodeConnection(ssl.SSLObject):
     def do_handshake(self) -> None:
         super().do_handshake()
         shown = self.getpeercert(binary_form=True)
-        if shown is None or public_key_hash(shown) != self.expected_key:
+        try:
+            key = read_certificate(shown or b"").key_hash
+        except ValueError as problem:
+            raise ssl.SSLCertVerificationError("another machine") from problem
+        if key != self.expected_key:
             raise ssl.SSLCertVerificationError("another machine")
 
 

@@ -20,10 +20,10 @@ from typing import Final
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from quorate.api.strangers import UnidentifiedConnections
+from quorate.certificates import read_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
-from quorate.wire.certificate import public_key_hash
 
 STRANGER_LIMIT_S: Final = 10.0
 """The longest life of a connection without a certificate, in seconds. This time is long enough to join, and too short
@@ -118,7 +118,11 @@ class CallerProtocol(H11Protocol):
             certificate = tls.getpeercert(binary_form=True)
             if certificate is None or self.caller_with_key is None:
                 return UNKNOWN_CALLER
-            return self.caller_with_key(public_key_hash(certificate))
+            try:
+                key = read_certificate(certificate).key_hash
+            except ValueError:  # TLS accepts some certificates that the library refuses
+                return UNKNOWN_CALLER
+            return self.caller_with_key(key)
         peer = transport.get_extra_info("socket")
         if peer is None or peer.family != socket.AF_UNIX:
             return UNKNOWN_CALLER

@@ -16,10 +16,10 @@ from typing import Final
 from urllib.parse import quote, urlsplit
 
 from quorate.adapters.profiles import PROFILE_ENVIRONMENT, Profile, load_profiles, profile_folder
+from quorate.certificates import TIME_FORMAT, read_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
-from quorate.wire.certificate import TIME_FORMAT, period_of_validity
 
 ENDPOINT_ENVIRONMENT: Final = "QUORATE_ENDPOINT"
 DEFAULT_PORT: Final = 7400
@@ -143,7 +143,7 @@ def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Pro
         return error("server_key_unknown", where="endpoint", endpoint=unknown)
     if profile := next((endpoint.profile for endpoint in endpoints if endpoint.profile is not None), None):
         with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is damaged
-            begin, end = period_of_validity(base64.b64decode(profile.certificate.split("-----")[2]))
+            begin, end = read_certificate(base64.b64decode(profile.certificate.split("-----")[2])).period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     tried = ", ".join(endpoint.words for endpoint in endpoints)

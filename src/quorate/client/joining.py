@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
+from quorate.certificates import TIME_FORMAT, read_certificate
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
 from quorate.client.links import CONNECT_LIMIT_S
@@ -24,7 +25,6 @@ from quorate.model.base import Value
 from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentAnswer, EnrolmentRequest
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
-from quorate.wire.certificate import TIME_FORMAT, period_of_validity
 from quorate.wire.join_token import JoinToken
 
 V = TypeVar("V", bound=Value)
@@ -119,7 +119,7 @@ def _pinned_authority(host: str, port: int, fingerprint: bytes) -> str:
 def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
     """Raise _NotValidNow if TLS would refuse these certificates because of the clock of this machine."""
     try:
-        begins, ends = zip(*map(period_of_validity, certificates), strict=True)
+        begins, ends = zip(*(read_certificate(one).period for one in certificates), strict=True)
     except ValueError as problem:
         raise OSError(f"its certificate cannot be read: {problem}") from problem
     now = time.strftime(TIME_FORMAT, time.gmtime())

@@ -11,9 +11,9 @@ import ssl
 from collections.abc import Iterable
 from typing import Final
 
+from quorate.certificates import read_certificate
 from quorate.client.tls_socket import TlsSocket
 from quorate.runtime.overriding import override
-from quorate.wire.certificate import public_key_hash
 
 UNKNOWN_KEY: Final = "the saved profile does not know the key of the machine that answers"
 
@@ -43,7 +43,11 @@ class _KnownServerOfAsyncio(ssl.SSLObject):
 def _check_server(connection: ssl.SSLSocket | ssl.SSLObject) -> None:
     shown, context = connection.getpeercert(binary_form=True), connection.context
     assert isinstance(context, KnownServers)
-    if shown is None or public_key_hash(shown) not in context.keys:
+    try:
+        key = read_certificate(shown or b"").key_hash
+    except ValueError as problem:
+        raise ssl.SSLCertVerificationError(UNKNOWN_KEY) from problem
+    if key not in context.keys:
         raise ssl.SSLCertVerificationError(UNKNOWN_KEY)
 
 

@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from quorate.adapters import pki, sealing
+from quorate.certificates import read_certificate
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import Caller, caller_with_key
 from quorate.control.execution.read_context import utc_text
@@ -50,7 +51,6 @@ from quorate.schema.probes import ProbePlan, SentProbes
 from quorate.schema.support import MachineDescription
 from quorate.schema.validation import MachineFacts
 from quorate.telemetry import Measurements
-from quorate.wire.certificate import public_key_hash
 
 
 @dataclass
@@ -282,7 +282,7 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
     file_paths = FilePaths(root)
     make_pki(file_paths)
     certificate = ssl.PEM_cert_to_DER_cert((file_paths.pki / key_names.NODE).read_text())
-    world = NodeInMemory(JoiningAuthority(file_paths), public_key=public_key_hash(certificate))
+    world = NodeInMemory(JoiningAuthority(file_paths), public_key=read_certificate(certificate).key_hash)
     replica_task = asyncio.create_task(world.follow())
     try:
         if nodes:

@@ -14,6 +14,7 @@ from in_memory.task_context import GivenContext, logged
 from quorate.adapters import pki
 from quorate.api.identity import TlsPaths
 from quorate.api.server import ApiServer
+from quorate.certificates import read_certificate
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.model.problems import Refused
@@ -23,12 +24,10 @@ from quorate.node.keys.certificate_renewal import (
     RENEW_DAYS,
     CertificateRenewalTask,
     clock_problem,
-    expires_at,
     renewal_reason,
 )
 from quorate.node.keys.own_certificate import renew_certificate
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.wire.certificate import is_valid_for
 
 
 @pytest.fixture
@@ -48,7 +47,7 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
     save_replica(file_paths, replace(replica, nodes=(moved,)))
     assert renew_certificate(file_paths, always=False) == "it is not valid for 10.77.1.44"
     renewed, key = (file_paths.pki / key_names.NODE).read_bytes(), (file_paths.pki / key_names.NODE_KEY).read_bytes()
-    assert is_valid_for(ssl.PEM_cert_to_DER_cert(renewed.decode()), "10.77.1.44")
+    assert read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).is_valid_for("10.77.1.44")
     assert pki.matches(renewed, key), "the key by which others recognise the node stays"
     assert (file_paths.pki / key_names.API).read_bytes().startswith(renewed)
     assert not renew_certificate(file_paths, always=False)
@@ -57,7 +56,7 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
 
 def test_certificate_is_renewed_before_it_expires(file_paths: FilePaths) -> None:
     certificate = file_paths.pki / key_names.NODE
-    last = expires_at(ssl.PEM_cert_to_DER_cert(certificate.read_text()))
+    last = read_certificate(ssl.PEM_cert_to_DER_cert(certificate.read_text())).expires_at
     assert not renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=RENEW_DAYS + 1))
     assert renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=10)) == "it expires in 10 days"
     assert renewal_reason(certificate, ["10.77.1.1"], last + dt.timedelta(days=10)) == "it has expired"

@@ -19,6 +19,7 @@ from quorate.adapters import pki
 from quorate.api.identity import TlsPaths
 from quorate.api.server import ApiServer
 from quorate.api.strangers import MAX_UNIDENTIFIED_PER_SOURCE
+from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.core.quorum.member_age import ANSWER_LIMIT_S, OlderLog, StartLater
 from quorate.files import key_names
@@ -31,7 +32,7 @@ from quorate.model.quorum.member_log import MemberLog
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRecord
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
-from quorate.node.keys.certificate_renewal import RENEW_DAYS, expires_at
+from quorate.node.keys.certificate_renewal import RENEW_DAYS
 from quorate.node.keys.certificate_signer import JoiningAuthority
 from quorate.node.quorum.witness_check import WitnessCheck
 from quorate.node.setup import join_witness
@@ -206,7 +207,9 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
         await server.stop()
     renewed = (folder.pki / key_names.NODE).read_bytes()
     assert pki.matches(renewed, key)
-    assert (expires_at(ssl.PEM_cert_to_DER_cert(renewed.decode())) - datetime.now(UTC)).days > RENEW_DAYS
+    assert (
+        read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
+    ).days > RENEW_DAYS
 
 
 # ---------------------------------------------------------------- the age of its disk

@@ -6,10 +6,10 @@ makes the certificate itself, unless an administrator gives one.
 
 from __future__ import annotations
 
-import datetime as dt
 import ssl
 from typing import Final
 
+from quorate.certificates import Certificate, read_certificate
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.cluster.replace_keys import keys_settled, newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
@@ -24,7 +24,6 @@ from quorate.model.records import guard
 from quorate.model.shared_keys import certificates
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
-from quorate.wire.certificate import end_of_validity, is_valid_for, public_key_hash, start_of_validity
 
 RENEW_S: Final = 60 * 86_400.0
 """Seconds before its end at which a certificate is renewed, or at which the cluster warns."""
@@ -60,22 +59,18 @@ def make_record(
     return ClusterCertificate(
         certificate=certificate,
         key=secret_keys.seal(key, BINDING, set_by),
-        public_key=public_key_hash(content),
+        public_key=content.key_hash,
         names=certificate_names(view),
-        expires_s=_seconds(end_of_validity(content)),
+        expires_s=content.expires_at.timestamp(),
         keys_number=newest_key_number(view),
         from_site=from_site,
     )
 
 
-def _without_issuers(certificate: str) -> bytes:
-    """Return the first certificate of a PEM text in the binary form. The others belong to those who have issued it."""
+def _without_issuers(certificate: str) -> Certificate:
+    """Return the first certificate of a PEM text. The others belong to those who have issued it."""
     own, *_ = certificates(certificate)
-    return ssl.PEM_cert_to_DER_cert(own)
-
-
-def _seconds(time_of_certificate: str) -> float:
-    return dt.datetime.strptime(time_of_certificate, "%Y%m%d%H%M%S%z").timestamp()
+    return read_certificate(ssl.PEM_cert_to_DER_cert(own))
 
 
 def use_given_certificate(
@@ -92,7 +87,7 @@ def use_given_certificate(
     )
     if made.expires_s <= change_context.at_s:
         raise Refused([error("site_certificate_expired", where="certificate", at=utc_text(made.expires_s))])
-    valid_from_s = _seconds(start_of_validity(_without_issuers(request.certificate)))
+    valid_from_s = _without_issuers(request.certificate).begins_at.timestamp()
     if valid_from_s > change_context.at_s:
         raise Refused([error("site_certificate_too_new", where="certificate", at=utc_text(valid_from_s))])
     change = Change(
@@ -141,6 +136,6 @@ def _site_problems(view: ClusterView, present: ClusterCertificate, now_s: float)
     if present.expires_s - now_s < RENEW_S:
         found.append(warning("site_certificate_expires", where="certificate", at=utc_text(present.expires_s)))
     content = _without_issuers(present.certificate)
-    if missing := [name for name in certificate_names(view) if not is_valid_for(content, name)]:
+    if missing := [name for name in certificate_names(view) if not content.is_valid_for(name)]:
         found.append(warning("site_certificate_names", where="certificate", names=", ".join(missing)))
     return found

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from quorate.certificates import TIME_FORMAT, Certificate, read_certificate
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.shared_keys import certificates
@@ -23,7 +24,6 @@ from quorate.model.users import MAX_DAYS
 from quorate.node.keys.node_certificate import certificate_names
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
-from quorate.wire.certificate import TIME_FORMAT, end_of_validity, is_valid_for, period_of_validity
 
 if TYPE_CHECKING:
     from quorate.node.context import NodeContext
@@ -39,9 +39,8 @@ to replace it.
 CHECK_INTERVAL_S: Final = 60.0
 
 
-def expires_at(certificate: bytes) -> dt.datetime:
-    """Return when a certificate (DER) expires, in UTC. Raises ValueError if the bytes are not a certificate."""
-    return dt.datetime.strptime(end_of_validity(certificate), "%Y%m%d%H%M%SZ").replace(tzinfo=dt.UTC)
+def _read(text: str) -> Certificate:
+    return read_certificate(ssl.PEM_cert_to_DER_cert(text))
 
 
 def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -> str:
@@ -50,12 +49,12 @@ def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -
     `places` are the addresses and names of the node, for which the certificate must be valid. Raises OSError or
     ValueError if the file cannot be read.
     """
-    read = ssl.PEM_cert_to_DER_cert(certificate.read_text())
-    days = (expires_at(read) - now).days
+    read = _read(certificate.read_text())
+    days = (read.expires_at - now).days
     if days < RENEW_DAYS:
         return f"it expires in {counted(days, 'day')}" if days >= 0 else "it has expired"
     missing = sorted(
-        address_or_name for address_or_name in set(places) - {""} if not is_valid_for(read, address_or_name)
+        address_or_name for address_or_name in set(places) - {""} if not read.is_valid_for(address_or_name)
     )
     return f"it is not valid for {', '.join(missing)}" if missing else ""
 
@@ -66,7 +65,7 @@ def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | N
     The node then cannot use the database, and nothing else would name the cause.
     """
     try:
-        begin, _ = period_of_validity(ssl.PEM_cert_to_DER_cert(certificate.read_text()))
+        begin, _ = _read(certificate.read_text()).period
     except (OSError, ValueError):
         return None  # the renewal reports this
     shown = now.strftime(TIME_FORMAT)
@@ -109,8 +108,6 @@ class CertificateRenewalTask:
             if not renewal_reason(self._certificate, certificate_names(spec), dt.datetime.now(dt.UTC)):
                 self.problem = self._authority_problem()
                 return
-            # The library that signs certificates is large. So the library is loaded only when it is needed, and in a
-            # thread.
             signing = await in_thread(importlib.import_module, "quorate.node.keys.own_certificate")
             reason = await in_thread(signing.renew_certificate, self._context.file_paths, always=False)
         except (Refused, OSError, ValueError) as problem:
@@ -126,7 +123,7 @@ class CertificateRenewalTask:
         Raises OSError or ValueError if the certificates cannot be read.
         """
         trusted = [certificates((self._certificate.parent / name).read_text()) for name in AUTHORITIES]
-        end = min(expires_at(ssl.PEM_cert_to_DER_cert(signs)) for signs, *_ in trusted)
+        end = min(_read(signs).expires_at for signs, *_ in trusted)
         if (end - dt.datetime.now(dt.UTC)).days >= AUTHORITY_WARN_DAYS:
             return None
         return warning("authorities_expire", where="cluster", at=end.date())

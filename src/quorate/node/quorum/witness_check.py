@@ -10,13 +10,14 @@ import datetime as dt
 from typing import Final
 
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.model.problems import Problem, error, warning
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_renewal import expires_at
 from quorate.node.store_client import tls_context
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageProcessStatus
 
 CHECK_INTERVAL_S: Final = 1.0
@@ -64,7 +65,7 @@ class WitnessCheck:
                 )
             return
         self._missed = 0
-        end = expires_at(answer.certificate)
+        end = (await in_thread(read_certificate, answer.certificate)).expires_at  # it may have to load its library
         expires_soon = (end - dt.datetime.now(dt.UTC)).days < WARN_DAYS
         self.problem = warning("witness_certificate_expires", where="quorum", at=end.date()) if expires_soon else None
         # If the witness host has no member yet, or has lost its data, it reports that itself.

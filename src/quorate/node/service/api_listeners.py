@@ -12,6 +12,7 @@ import secrets
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
+from quorate.certificates import load_library
 from quorate.model.base import Damaged, decode
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem
@@ -182,6 +183,7 @@ def _load_forwarder() -> type[Forwarder]:
     """Import the code that sends requests to other nodes, and return its class."""
     from quorate.api.forwarding import Forwarder
 
+    load_library()
     return Forwarder
 
 
@@ -194,4 +196,5 @@ def _load_server() -> tuple[type[ApiServer], type[TlsPaths], type[EventBus]]:
     from quorate.api.server import ApiServer
     from quorate.control.events.stream import EventBus
 
+    load_library()  # the first caller with a certificate needs it in the event loop
     return ApiServer, TlsPaths, EventBus

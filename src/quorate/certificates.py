@@ -1,0 +1,72 @@
+"""Read certificates in the form DER, with the library `cryptography` (decision 0227).
+
+The library is imported at the first call, because a service that has just started must renew its lease first. A program
+with an event loop calls `load_library` in a thread before that. `adapters.pki` makes and signs certificates.
+"""
+
+from __future__ import annotations
+
+import datetime as dt
+import hashlib
+import importlib
+import ipaddress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from quorate.model.resources.properties import Address
+
+TIME_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
+"""The format of times in UTC for people. A later time is a greater text."""
+
+
+class Certificate(NamedTuple):
+    """What Quorate needs to know about a certificate. Times are in UTC."""
+
+    key_hash: str
+    """The SHA-256 of the public key, in hexadecimal."""
+    begins_at: dt.datetime
+    expires_at: dt.datetime
+    addresses: frozenset[Address]
+    names: frozenset[str]
+    """The DNS names, in lower case."""
+
+    @property
+    def period(self) -> tuple[str, str]:
+        """When the certificate begins and ends, in `TIME_FORMAT`."""
+        return self.begins_at.strftime(TIME_FORMAT), self.expires_at.strftime(TIME_FORMAT)
+
+    def is_valid_for(self, address_or_name: str) -> bool:
+        """Return True if the certificate has this address or DNS name, or a wildcard for the name."""
+        try:
+            return ipaddress.ip_address(address_or_name) in self.addresses
+        except ValueError:
+            name = address_or_name.lower()
+            return not self.names.isdisjoint((name, f"*.{name.partition('.')[2]}"))
+
+
+def load_library() -> None:
+    """Import the library now, so that no later call waits for it."""
+    importlib.import_module("cryptography.x509")
+
+
+def read_certificate(content: bytes) -> Certificate:
+    """Return the fields of a certificate, without a check of its signature. Raises ValueError if it is malformed."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+    try:
+        read = x509.load_der_x509_certificate(content)
+        key = read.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+        lists = [one.value for one in read.extensions if isinstance(one.value, x509.SubjectAlternativeName)]
+        places = [place for one in lists for place in one]
+        return Certificate(
+            key_hash=hashlib.sha256(key).hexdigest(),
+            begins_at=read.not_valid_before_utc,
+            expires_at=read.not_valid_after_utc,
+            addresses=frozenset(
+                ipaddress.ip_address(str(one.value)) for one in places if isinstance(one, x509.IPAddress)
+            ),
+            names=frozenset(one.value.lower() for one in places if isinstance(one, x509.DNSName)),
+        )
+    except Exception as problem:  # the library has many classes of errors, and a stranger chooses the content
+        raise ValueError(f"this is not a valid certificate: {problem}") from problem
