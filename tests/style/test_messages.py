@@ -18,7 +18,7 @@ import pytest
 
 from quorate.core.reasons import sentence
 from quorate.model.membership import Proof
-from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS, message
+from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS, STATUSES, http_status, message
 from quorate.model.messages.events import EVENTS as ALL_EVENTS
 from quorate.model.messages.events import STEPS
 from quorate.model.messages.reasons import CAUSES, PROOFS
@@ -186,3 +186,11 @@ def test_steps_of_incidents_are_those_of_the_catalogue_with_their_values() -> No
     of_groups = STEPS.keys() - used
     assert of_groups <= words_in(parsed()[SOURCE / "core/incidents/timeline.py"])
     assert all(gaps(STEPS[code].text) <= {"group", "to"} for code in of_groups)
+
+
+def test_every_message_has_a_known_http_status_and_the_most_important_one_is_sent() -> None:
+    assert {found.status for area in AREAS.values() for found in area.values()} == set(STATUSES)
+    assert http_status(["name_unknown"]) == 404
+    assert http_status(["name_unknown", "code_of_a_newer_release"]) == 422
+    assert http_status(["name_form", "group_locked_from_moving"]) == 409
+    assert http_status(["cluster_in_maintenance", "not_allowed"]) == 403

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import hashlib
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import quote, unquote
@@ -48,6 +48,7 @@ from quorate.control.execution.wait import node_restarted, node_stopped, wait_fo
 from quorate.control.queries.forecast import preview_of
 from quorate.control.queries.stale_data import SILENT_S
 from quorate.model.base import Value, decode, encode, encode_all_fields, replace
+from quorate.model.messages.catalogue import http_status
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
 from quorate.runtime.threads import in_thread
@@ -370,7 +371,7 @@ def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -
                 request.scope["state"]["caller"] = person
             return await endpoint(request)
         except Refused as refused:
-            status = status_of(refused.problems)
+            status = http_status(problem.code for problem in refused.problems)
             if status == HTTPStatus.FORBIDDEN or request.url.path in _JOIN_PATHS:
                 _log_refusal(request, refused)
             return _problem_response(refused.problems, status)
@@ -400,50 +401,7 @@ def _log_refusal(request: Request, refused: Refused) -> None:
     log.warning("%s", text[:MAX_LOGGED_CHARACTERS])
 
 
-def status_of(problems: Iterable[Problem]) -> int:
-    """Return the HTTP status for these problems."""
-    codes = {problem.code for problem in problems}
-    if codes & {
-        "not_allowed",
-        "certificate_unknown",
-        "foreign_page",
-        "witness_outdated",
-        "witness_unknown",
-        "shared_keys_refused",
-        "only_for_console",
-        "sign_in_refused",
-        "link_used_up",
-    }:
-        return 403
-    if "sign_in_delayed" in codes:
-        return 429
-    if codes <= {"name_unknown", "no_sites"}:
-        return 404
-    if codes <= {"text_too_long", "text_width", "view_without_text"}:
-        return 406
-    if "cluster_not_formed" in codes:
-        return 503
-    if "body_too_large" in codes:
-        return 413
-    if codes & _CONFLICT_CODES:
-        return 409
-    return 422
-
-
 _INTERNAL_ERROR: Final = error("internal_fault")
-
-_CONFLICT_CODES: Final = {
-    "name_in_use", "name_of_lost_node", "group_not_offline", "restore_needs_group_offline", "group_not_empty",
-    "resource_not_offline", "dependent_resource_exists",
-    "operation_under_way", "owner_cannot", "node_cannot_own", "nowhere_to_go", "nowhere_to_go_yet", "node_stopping",
-    "group_without_owner", "target_cannot_own", "target_is_drained", "node_down", "node_must_be_up",
-    "no_other_node", "moving_resource_not_offline", "new_dependency_offline", "possible_owner_in_use",
-    "network_in_use", "network_is_needed",
-    "last_node", "store_would_lose_majority", "group_stays", "resource_without_owner", "node_leaving_for_good",
-    "node_down_during_upgrade", "node_of_former_release", "add_evict_delay", "destruction_not_confirmed",
-    "node_not_suspected", "node_is_heard", "preview_outdated",
-    "operation_cannot_be_cancelled", "operation_not_under_way",
-}  # fmt: skip
 
 
 async def _no_route(request: Request, problem: Exception) -> Response:

@@ -13,11 +13,13 @@ PROBLEMS: Final[Messages] = {
         "this link does not work any more",
         cause="A link signs in once, and only within a minute.",
         remedy="make a new link: quorate console",
+        status=403,
     ),
     "only_for_console": Message(
         "only the console of this node can sign people in",
         cause="Sessions belong to browsers. Other programs identify themselves with a certificate.",
         remedy="use a certificate: quorate user certificate PERSON --role viewer",
+        status=403,
     ),
     "password_short": Message(
         "the password has fewer than {least} characters",
@@ -28,11 +30,13 @@ PROBLEMS: Final[Messages] = {
         "too many wrong passwords came from this address",
         cause="Each further wrong password makes the wait longer, so that nobody can try many passwords.",
         remedy="try again in {seconds} s, or make a link: quorate console",
+        status=429,
     ),
     "sign_in_refused": Message(
         "the name or the password is wrong",
         cause="The answer does not say which of them is wrong, so that nobody learns the names of users.",
         remedy="try again; an administrator can set a new password: quorate user password PERSON",
+        status=403,
     ),
     "certificate_request_bad": Message(
         "the certificate request cannot be read",
@@ -45,6 +49,7 @@ PROBLEMS: Final[Messages] = {
         cause="The certificate was revoked, belongs to an evicted node, or comes from another cluster. On a node, only "
         "root can send requests without a certificate.",
         remedy="an administrator can issue a certificate: quorate user certificate NAME --role ROLE",
+        status=403,
     ),
     "change_too_large": Message(
         "the cluster database refuses the change: {why}",
@@ -58,6 +63,7 @@ PROBLEMS: Final[Messages] = {
         "knows neither the objects of the cluster nor the other nodes.",
         remedy="start the other nodes, because a majority of the voters must be up; then wait until "
         "`quorate cluster status` answers",
+        status=503,
     ),
     "name_form": Message(
         "{name} is not a valid name",
@@ -68,17 +74,20 @@ PROBLEMS: Final[Messages] = {
         "there is already a {kind} {name}",
         cause="Two objects of the same kind cannot have the same name.",
         remedy="choose another name; names that differ only in upper and lower case count as the same name",
+        status=409,
     ),
     "name_unknown": Message(
         "there is no {kind} {name}",
         cause="The name is misspelt, or the object was renamed or deleted.",
         remedy="existing names: {known}",
+        status=404,
     ),
     "not_allowed": Message(
         "this request needs the role {role}, but {caller} has the role {present}",
         cause="A viewer can only read, an operator can also control groups and nodes, and an administrator can "
         "do everything.",
         remedy="ask an administrator to do this, or to give you the role {role}. Root on a node may do everything",
+        status=403,
     ),
     "outcome_unknown": Message(
         "the cluster database did not answer: the change may have been made, or may still be made",
@@ -219,11 +228,13 @@ PROBLEMS: Final[Messages] = {
         cause="When the shared keys are replaced, only the nodes and the present witness host get the new keys.",
         remedy="to make the machine the witness host, run on it: quorate witness leave CLUSTER. Then join again "
         "with a new token",
+        status=403,
     ),
     "witness_unknown": Message(
         "the cluster has no witness host with the key of this machine",
         cause="Another witness host with the same address has replaced this machine, or the machine has lost its key.",
         remedy="create a token on a node of the cluster: quorate token create --witness. Then let this machine join "
         "again: quorate witness join - --address ADDRESS",
+        status=403,
     ),
 }

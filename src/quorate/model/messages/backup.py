@@ -93,6 +93,7 @@ PROBLEMS: Final[Messages] = {
         "{kind} {name} was changed later: {fields} ({changes})",
         cause="If the earlier change were reverted, the later change of the same fields would be lost, too.",
         remedy="revert the later change first, or accept that the later change is lost",
+        status=409,
     ),
     "checkpoint_incomplete": Message(
         "the saved files of checkpoint {path} are not complete",
@@ -114,6 +115,7 @@ PROBLEMS: Final[Messages] = {
         "other nodes are up: {nodes} (CLUSTER_NODE_UP, 5056)",
         cause="These nodes use the restored data at once, and their users may not know about the restore.",
         remedy="stop these nodes first (quorate node stop NODE), or restore while they are up",
+        status=409,
     ),
     "copy_missing": Message(
         "this machine has no local copy of the cluster database: {file} does not exist",
@@ -129,6 +131,7 @@ PROBLEMS: Final[Messages] = {
         "{kind} {name} was deleted later ({changes})",
         cause="The change can be reverted only while its object exists.",
         remedy="revert the deletion first",
+        status=409,
     ),
     "fence_left_out": Message(
         "fence device {device} is not restored: it cannot switch off any node of this cluster",
@@ -231,6 +234,7 @@ PROBLEMS: Final[Messages] = {
         "group {group} is not offline, but the restore must change it",
         cause="The group differs from the backup. A restore changes a group only while nothing of it runs.",
         remedy="take the group offline first: quorate group offline {group!q} --wait",
+        status=409,
     ),
     "restore_unfinished": Message(
         "the restore is not complete, because the cluster was changed at the same time",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.messages import (
@@ -64,6 +65,9 @@ REASONS: Final[dict[str, Messages]] = {
 EVENTS: Final[dict[str, Messages]] = {"changes": events.EVENTS, "steps of incidents": events.STEPS}
 """The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in `AREAS`."""
 
+STATUSES: Final = (403, 429, 503, 413, 409, 422, 406, 404)
+"""The HTTP statuses of messages. An answer with several problems gets the first status that one of them has."""
+
 _BY_CODE: Final[Messages] = {code: message for area in AREAS.values() for code, message in area.items()}
 
 
@@ -78,6 +82,12 @@ def message(code: str) -> Message:
     Raises KeyError if the catalogue does not have it.
     """
     return _BY_CODE[code]
+
+
+def http_status(codes: Iterable[str]) -> int:
+    """Return the HTTP status of a request that is refused with these codes. A newer node can send unknown codes."""
+    found = {_BY_CODE[code].status if code in _BY_CODE else 422 for code in codes}
+    return min(found, key=STATUSES.index, default=422)
 
 
 def in_words(code: str, values: dict[str, object]) -> tuple[str, str]:

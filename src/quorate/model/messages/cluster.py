@@ -50,6 +50,7 @@ PROBLEMS: Final[Messages] = {
         "the command deletes cluster {cluster} with {nodes} and {groups}; all groups are taken offline",
         cause="The cluster cannot be started again after the command, so the command must be confirmed.",
         remedy="to delete the cluster, add --force; every machine keeps its files under another name",
+        status=409,
     ),
     "failback_window_half": Message(
         "{property} is not set, so there is no failback window and the group can fail back at any hour",
@@ -72,6 +73,7 @@ PROBLEMS: Final[Messages] = {
         cause="Only a fault domain without nodes and without other fault domains can be deleted.",
         remedy="move its nodes first: quorate node set NODE fault_domain=NAME; move its fault domains with: quorate "
         "fault-domain move NAME --to OTHER",
+        status=409,
     ),
     "fault_domain_parent": Message(
         "{kind} {name} cannot be in {parent_kind} {parent}",
@@ -194,12 +196,14 @@ PROBLEMS: Final[Messages] = {
         "resource {resource} has its address on network {network}",
         cause="With the new role of the network, clients could not reach the address of the resource any more.",
         remedy="first change the address of the resource; clients need a network with role client or both",
+        status=409,
     ),
     "network_is_needed": Message(
         "the nodes need network {network} for their heartbeats, because no other network between them is up",
         cause="With the new role, the network would not carry heartbeats, and the nodes would lose contact with "
         "each other.",
         remedy="first bring up another network with role cluster or both",
+        status=409,
     ),
     "nodes_leave_fault_domains": Message(
         "after the import, these nodes are in no fault domain: {nodes}",
@@ -211,6 +215,7 @@ PROBLEMS: Final[Messages] = {
         cause="The functional level rises only if all nodes run the newest release. The release of a node that is down "
         "is not certain.",
         remedy="start the node, or evict it: quorate node evict {node!q}",
+        status=409,
     ),
     "node_in_two_places": Message(
         "{node!n} is listed in {one} and in {other}",
@@ -226,6 +231,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} has release {release} ({version}), but another node already has release {newest}",
         cause="The functional level rises only if all nodes run the newest release.",
         remedy="install the newer release on {node!n} and restart the node",
+        status=409,
     ),
     "node_still_up": Message(
         "{node!n} has not left the cluster yet, so its groups may still run",
@@ -257,6 +263,7 @@ PROBLEMS: Final[Messages] = {
         "only nodes of this cluster can get the shared keys",
         cause="A machine with an unknown certificate asked for the keys that all nodes share.",
         remedy="no action is needed: other machines do not need these keys",
+        status=403,
     ),
     "site_certificate_expired": Message(
         "this certificate expired at {at}",

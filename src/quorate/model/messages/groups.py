@@ -17,6 +17,7 @@ PROBLEMS: Final[Messages] = {
         "the cluster is in maintenance since {since}, started by {author}: {reason}",
         cause="The cluster does not start, move or restart any group until the maintenance ends.",
         remedy="when the work is done, end the maintenance: quorate cluster maintenance --off",
+        status=409,
     ),
     "core_group_awaited": Message(
         "no group can wait for group {group}, which has the cluster's own address",
@@ -42,11 +43,13 @@ PROBLEMS: Final[Messages] = {
         "group {group} is leaving {node!n}",
         cause="Resources can move between two groups only while both groups stay on the same node.",
         remedy="wait until the group has moved: quorate group show {group!q}",
+        status=409,
     ),
     "group_locked_from_moving": Message(
         "group {group} is locked from moving",
         cause="An administrator has set the property `locked_from_moving` of the group.",
         remedy="to allow the move: quorate group set {group!q} locked_from_moving=no",
+        status=409,
     ),
     "group_without_replicas": Message(
         "there is no group {group} whose resource has replicas",
@@ -57,16 +60,19 @@ PROBLEMS: Final[Messages] = {
         "group {group} still has resources: {resources}",
         cause="The resources would be deleted together with the group.",
         remedy="delete the resources first, or delete them together with the group",
+        status=409,
     ),
     "group_not_offline": Message(
         "group {group} is not completely offline (state: {state}, desired state: {desired_state})",
         cause="A group can be deleted only if it is offline and should stay offline.",
         remedy="take the group offline first: quorate group offline {group!q} --wait",
+        status=409,
     ),
     "group_without_owner": Message(
         "group {group} has no owner yet",
         cause="The cluster has not found a node that can run the group.",
         remedy="see why no node can run the group: quorate explain group {group!q}",
+        status=409,
     ),
     "groups_on_different_nodes": Message(
         "both groups must be on the same node (owner of {group}: {owner}, owner of {other}: {other_owner})",
@@ -78,6 +84,7 @@ PROBLEMS: Final[Messages] = {
         cause="Somebody works on this object, so the cluster does not start, move or restart its groups. For a "
         "resource, the cluster only ignores failed health checks.",
         remedy="when the work is done, end the maintenance: quorate {kind} maintenance {name!q} --off",
+        status=409,
     ),
     "maintenance_duration": Message(
         "maintenance cannot last {seconds} s",
@@ -93,52 +100,62 @@ PROBLEMS: Final[Messages] = {
         "the cluster has no other node that could take group {group}",
         cause="The cluster consists of a single node.",
         remedy="add a node to the cluster, then move the group",
+        status=409,
     ),
     "node_cannot_own": Message(
         "group {group} cannot move to {node!n}: {reason}",
         cause="A group moves only to a node that can run it now.",
         remedy="name another node; if no node is named, the group moves to the best one",
+        status=409,
     ),
     "nothing_to_cancel": Message(
         "group {group} is not moving",
         cause="The move has already ended, or nobody requested one.",
         remedy="see where the group runs: quorate group show {group!q}",
+        status=409,
     ),
     "nowhere_to_go": Message(
         "no other node can take group {group}: {reasons}",
         cause="For every other node, REASONS names an obstacle that an administrator can remove.",
         remedy="{steps:start or resume a node that can run the group, or add a node to the possible owners of its "
         "resources}",
+        status=409,
     ),
     "nowhere_to_go_yet": Message(
         "no other node can take group {group} now: {reasons}",
         cause="For every other node, REASONS names an obstacle that ends by itself, or when other groups change.",
         remedy="let the move wait until a node can take the group: quorate group move {group!q} --queue",
+        status=409,
     ),
     "operation_cannot_be_cancelled": Message(
         "operation {id} of {node!n} cannot be cancelled",
         cause="The node replaces its member of the cluster database, or continues with the installed version.",
         remedy="wait until the operation has ended: quorate operation list",
+        status=409,
     ),
     "operation_not_under_way": Message(
         "no operation with the id {id} is under way",
         cause="The operation has ended, or the id belongs to a change that took effect at once.",
         remedy="see which operations are under way: quorate operation list",
+        status=409,
     ),
     "operation_under_way": Message(
         "group {group} is already moving",
         cause="A group can have only one move at a time.",
         remedy="wait until the move ends, or cancel it: quorate group cancel-move {group!q}",
+        status=409,
     ),
     "owner_cannot": Message(
         "group {group} cannot run on {node!n}: {reason}",
         cause="The node owns the group, but a rule or a setting prevents the group from coming online on this node.",
         remedy="remove the obstacle, or move the group: quorate group move {group!q}",
+        status=409,
     ),
     "owner_down": Message(
         "{node!n}, the owner of both groups, is down",
         cause="The cluster is just moving the groups to another node.",
         remedy="wait until the groups run on another node",
+        status=409,
     ),
     "required_proof_in_use": Message(
         "required_proof cannot change now: group {group} waits for the proof that it is not running on {node!n}",
@@ -154,6 +171,7 @@ PROBLEMS: Final[Messages] = {
         "group {group} does not wait for missing replicas, so there is no loss to accept",
         cause="`--accept-loss` is only for a group whose replicas have answered, but may lack acknowledged changes.",
         remedy="see what the group waits for: quorate explain group {group!q}",
+        status=409,
     ),
     "no_replica_answered": Message(
         "no replica of group {group} has answered",
@@ -167,6 +185,7 @@ PROBLEMS: Final[Messages] = {
         "would be lost.",
         remedy="start {node!n}; or, if its machine is certainly off: quorate node confirm-off {node!q}, and then "
         "repeat this command",
+        status=409,
     ),
     "loss_with_target": Message(
         "a node cannot be chosen together with `--accept-loss`",

@@ -28,6 +28,9 @@ class Message(NamedTuple):
     text: str
     cause: str
     remedy: str = ""
+    status: int = 422
+    """The HTTP status of a request that is refused for this reason. 422: the request is wrong. 409: the request is
+    right, but the state of the cluster does not allow it now."""
 
 
 Messages: TypeAlias = dict[str, Message]

@@ -11,6 +11,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} was evicted at {at}; the next machine can join in {seconds} s (add_evict_delay_s is {delay} s)",
         cause="After an eviction, the members of the database and their votes need some time to settle.",
         remedy="wait, or try again later; the token stays valid until it expires",
+        status=409,
     ),
     "address_in_use": Message(
         "{node!n} already has the address {address}",
@@ -27,6 +28,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} has failed within the last hour, and more failures would lead to its quarantine",
         cause="A drill that kills or isolates a node counts as a failure of this node.",
         remedy="wait an hour, or clear the failures: quorate node clear-quarantine {node!q}",
+        status=409,
     ),
     "drill_fences_node": Message(
         "a fence device would switch {node!n} off during the drill",
@@ -37,6 +39,7 @@ PROBLEMS: Final[Messages] = {
         "these groups should be online, but do not work: {groups}",
         cause="A drill begins only if the whole cluster works.",
         remedy="see why with quorate explain group NAME, and begin the drill afterwards",
+        status=409,
     ),
     "drill_group_stays": Message(
         "group {group} would not leave {node!n}: {why}",
@@ -63,6 +66,7 @@ PROBLEMS: Final[Messages] = {
         "not all nodes take groups: {why}",
         cause="A drill begins only if every node could take over groups.",
         remedy="begin the drill when all nodes take groups again: quorate node list",
+        status=409,
     ),
     "drill_not_done": Message(
         "{result}",
@@ -73,11 +77,13 @@ PROBLEMS: Final[Messages] = {
         "drill {id} is not under way",
         cause="The drill has ended, or there was no such drill.",
         remedy="see the drills: quorate drill list",
+        status=409,
     ),
     "drill_under_way": Message(
         "the drill {id} is under way",
         cause="Two drills at the same time could cause an outage.",
         remedy="wait for its end, or stop it: quorate drill stop {id}",
+        status=409,
     ),
     "drill_watchdog": Message(
         "the watchdog of {node!n} could reset the machine",
@@ -99,6 +105,7 @@ PROBLEMS: Final[Messages] = {
         cause="A node can be drained or evicted only when its groups have left it.",
         remedy="{steps:start or resume a node that can run the group, or add a node to the possible owners of its "
         "resources}; or take the group offline: quorate group offline {group!q}",
+        status=409,
     ),
     "group_stays_behind": Message(
         "group {group} is on {node!n}, and no other node can take it: {reasons}; the group is taken offline",
@@ -116,6 +123,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} is the only node of the cluster, so it cannot be evicted",
         cause="The cluster database would lose its last member.",
         remedy="to delete the whole cluster: quorate cluster destroy",
+        status=409,
     ),
     "last_weight": Message(
         "{node!n} is the only node that may vote",
@@ -132,6 +140,7 @@ PROBLEMS: Final[Messages] = {
         cause="While a member is rebuilt, the database has one vote less. Therefore only members that do not "
         "work are rebuilt.",
         remedy="no action is needed; see quorate cluster status",
+        status=409,
     ),
     "member_without_vote": Message(
         "{node!n} has no vote in the cluster database",
@@ -150,6 +159,7 @@ PROBLEMS: Final[Messages] = {
         cause="This machine may have been that node before, and was then installed again.",
         remedy="choose another name with --node-name; if this machine was {node!n} before, run on a node of the "
         "cluster: quorate node evict {node!q}",
+        status=409,
     ),
     "network_address_form": Message(
         "{address} is not an address with prefix length",
@@ -202,6 +212,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} is already down",
         cause="The command would stop a node that does not run.",
         remedy="no action is needed",
+        status=409,
     ),
     "node_not_given": Message(
         "this machine is no node, so the command must say which node it is about",
@@ -212,27 +223,32 @@ PROBLEMS: Final[Messages] = {
         "{node!n} is not off: it reaches the cluster database, but its heartbeats do not arrive",
         cause="A firewall or a fault of the network blocks the heartbeats. The groups of the node still run.",
         remedy="open UDP port {port}; if you have just switched the node off, try again in a few seconds",
+        status=409,
     ),
     "node_is_heard": Message(
         "{node!n} is not off: its heartbeats arrive at other nodes",
         cause="If a node that still runs were confirmed to be off, its groups could run twice.",
         remedy="check which machine you mean, and switch its power off first; if you have just switched it off, "
         "try again in a second",
+        status=409,
     ),
     "node_leaving_for_good": Message(
         "{node!n} is being evicted, and the eviction can no longer be cancelled",
         cause="The groups have left the node, and its vote may already be removed.",
         remedy="wait until the node is removed; to add the machine again: quorate token create, then quorate node join",
+        status=409,
     ),
     "node_must_be_up": Message(
         "{node!n} is down, but must be up for this command",
         cause="The node itself carries out a part of the command.",
         remedy="start the node on its machine: systemctl start quorate",
+        status=409,
     ),
     "node_not_suspected": Message(
         "{node!n} is up, and no node suspects that it has failed",
         cause="Only a node that has become silent can be confirmed to be off.",
         remedy="to take the node out of service: quorate node drain {node!q}, then quorate node stop {node!q}",
+        status=409,
     ),
     "node_cannot_restart": Message(
         "{node!n} cannot restart itself, because nothing would start it again",
@@ -244,16 +260,19 @@ PROBLEMS: Final[Messages] = {
         "{node!n} is stopping",
         cause="A stop cannot be cancelled, because the groups are already leaving the node.",
         remedy="wait until the node has stopped, then start it again",
+        status=409,
     ),
     "others_too_few": Message(
         "too few other voters work to copy the data to {node!n} (needed: {needed}, working: {working})",
         cause="A rebuilt member gets its data from the other members. Without a majority of them, data could be lost.",
         remedy="start the other voters first; if no other voter has the data, restore a backup",
+        status=409,
     ),
     "resource_without_owner": Message(
         "{node!n} is the only possible owner of resource {resource}",
         cause="Without this node, no node could run the resource. With --force, the node is evicted anyway.",
         remedy="name other possible owners: quorate resource set {resource!q} --possible-owner NODE",
+        status=409,
     ),
     "software_incompatible": Message(
         "{node!n} is not admitted: {why}",
@@ -325,16 +344,19 @@ PROBLEMS: Final[Messages] = {
         "without the vote of {node!n}, the cluster database would have no majority",
         cause="More than half of the remaining voters must be up. Otherwise changes and failovers are not possible.",
         remedy="first start the voters that are down, or evict those that will not return; see quorate node list",
+        status=409,
     ),
     "target_cannot_own": Message(
         "the groups cannot move to the target of the drain: {why}",
         cause="The target of a drain must be able to take groups now.",
         remedy="name another node as the target; without a target, each group moves to its best node",
+        status=409,
     ),
     "target_is_drained": Message(
         "the groups cannot move to {node!n}: the drain is for this node",
         cause="The target of a drain must be another node.",
         remedy="name another node as the target; without a target, each group moves to its best node",
+        status=409,
     ),
     "too_many_nodes": Message(
         "a cluster can have at most {most} nodes",

@@ -27,6 +27,7 @@ PROBLEMS: Final[Messages] = {
         "both voters must be up to copy all data; down: {nodes}",
         cause="With a light witness, either node may have to go on alone, so both nodes need all data.",
         remedy="start every voter first",
+        status=409,
     ),
     "no_coordinator": Message(
         "the cluster has no coordinator, so no group fails over",

@@ -28,6 +28,7 @@ PROBLEMS: Final[Messages] = {
         "the body of the request is larger than {most} bytes",
         cause="The size limit protects the memory of the service. Each route of the API has its own limit.",
         remedy="send less data in one request",
+        status=413,
     ),
     "cannot_listen": Message(
         "the API cannot listen on {address}: {problem}",
@@ -61,6 +62,7 @@ PROBLEMS: Final[Messages] = {
         cause="The change was made. But somebody deleted the object while the command waited for the effect of "
         "the change.",
         remedy="see what happened: quorate events",
+        status=409,
     ),
     "drain_cancelled": Message(
         "the drain or eviction of {node!n} was cancelled",
@@ -92,6 +94,7 @@ PROBLEMS: Final[Messages] = {
         "a browser sent this request for a page of another site ({sites})",
         cause="A browser adds the certificate of the administrator to every request, even if a foreign page starts it.",
         remedy="open the address of the node itself in the browser, or use the quorate command",
+        status=403,
     ),
     "forwarding_without_certificate": Message(
         "this node has no certificate, so it cannot forward the request to {node!n}",
@@ -226,6 +229,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} cannot be evicted yet, because the cluster database needs its vote: {reason}",
         cause="The eviction continues by itself as soon as the other voters are enough for a majority.",
         remedy="to continue the eviction: {steps:start the other voters, so that one of them can take the vote}",
+        status=409,
     ),
     "node_unreachable": Message(
         "{node!n} cannot be reached, and only this node can execute the request (addresses: {addresses})",
@@ -292,6 +296,7 @@ PROBLEMS: Final[Messages] = {
         "nothing was changed, because the effects would differ from the preview",
         cause="The cluster has changed since the preview was made.",
         remedy="ask for the preview again",
+        status=409,
     ),
     "route_unknown": Message(
         "{method} {path}: {problem}",
@@ -314,11 +319,13 @@ PROBLEMS: Final[Messages] = {
         cause="The service refuses to write very long answers as text. Meanwhile it could not do the work that keeps "
         "the node in the cluster.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
+        status=406,
     ),
     "text_width": Message(
         "{width} is not the width of a terminal",
         cause="The width is the number of columns for which the service makes text.",
         remedy="use a number from 1 to {most}, or omit the width",
+        status=406,
     ),
     "token_must_wait": Message(
         "no token can be created while the keys that all nodes share are being replaced",
@@ -340,5 +347,6 @@ PROBLEMS: Final[Messages] = {
         "the API cannot send this answer as text",
         cause="The API makes text only of some answers. For the others, the quorate command itself makes the text.",
         remedy="ask for JSON (Accept: application/json), or use the quorate command",
+        status=406,
     ),
 }

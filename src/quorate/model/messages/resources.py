@@ -97,11 +97,13 @@ PROBLEMS: Final[Messages] = {
         "other resources depend on resource {resource}: {dependents}",
         cause="Without the deleted resource, the dependent resources would start too early, or would not work.",
         remedy="remove the dependencies on the resource first, or delete them together with the resource",
+        status=409,
     ),
     "host_node_not_available": Message(
         "resource {resource} can be deleted only if all nodes are up; not up: {nodes}",
         cause="Resources of this type leave something on every node, which is removed when they are deleted.",
         remedy="start the nodes that are not up, or evict them",
+        status=409,
     ),
     "maintenance_not_supported": Message(
         "{type} does not support maintenance, because its health checks cannot be ignored",
@@ -114,11 +116,13 @@ PROBLEMS: Final[Messages] = {
         cause="Resources that are connected by dependencies or by the start order move together. All of them must be "
         "offline.",
         remedy="take the resource offline first: quorate resource offline {resource!q} --wait",
+        status=409,
     ),
     "new_dependency_offline": Message(
         "resource {resource} is online, but its new dependency is not: {dependency}",
         cause="A resource can be online only if everything that it depends on is online.",
         remedy="bring the dependency online first, or take the resource offline: quorate resource offline {resource!q}",
+        status=409,
     ),
     "address_of_node": Message(
         "{address} is the address of {node!n}",
@@ -157,6 +161,7 @@ PROBLEMS: Final[Messages] = {
         cause="The resource would have to stop, because its node could not run it any more. A change of the "
         "possible owners never stops a resource.",
         remedy="move the group of the resource to another node first: quorate group move {group!q}",
+        status=409,
     ),
     "property_defined_twice": Message(
         "the manifest of the resource type defines property {property} twice",
@@ -187,6 +192,7 @@ PROBLEMS: Final[Messages] = {
         "resource {resource} is not offline (state: {state}, desired state: {desired_state})",
         cause="A resource can be deleted only if it is offline and should stay offline.",
         remedy="take the resource offline first: quorate resource offline {resource!q} --wait",
+        status=409,
     ),
     "resource_not_online": Message(
         "resource {resource} is {state}, but must be online",

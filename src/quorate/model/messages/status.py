@@ -202,6 +202,7 @@ PROBLEMS: Final[Messages] = {
         "no node has a site",
         cause="The request asks what happens if a whole site is lost, but the cluster has no sites.",
         remedy="set the site of each node first: quorate node set NODE site=NAME",
+        status=404,
     ),
     "node_joining": Message(
         "{node!n} has started and will be admitted soon",
