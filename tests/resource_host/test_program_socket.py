@@ -211,7 +211,7 @@ def test_request_of_a_program_survives_a_restart_of_the_service(tmp_path: Path, 
     waiting.request("PUT", "/v1/keys/jobs/last", b"\0x", {"If-Match": '"3"'})
     first = asked(service)
     assert (first.token, first.request.path, first.request.condition) == (4, "/v1/keys/jobs/last", "3")
-    assert first.request.body == b"\0x"
+    assert (first.request.body, first.request.sender) == (b"\0x", "program")
     service.close()
     new = host.connect()
     assert asked(new) == first, "the new service gets the same request"

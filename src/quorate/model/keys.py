@@ -79,6 +79,9 @@ REPLICATION = "replication/"
 GROUP_DATA = "group-data/"
 """The keys that the programs of a group have stored, by group. Nodes keep no copy of them."""
 
+STORED_VALUES = "stored-values/"
+"""The values that the type of a resource has stored, by resource. Nodes keep no copy of them."""
+
 DISK_CLAIMS = "disk-claims"
 """The record of which resource uses which disk. Nodes keep no copy of it."""
 

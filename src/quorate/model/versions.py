@@ -12,7 +12,7 @@ from typing import Final
 from quorate.model.base import Value
 
 VERSION: Final = "0.1.0"
-RELEASE: Final = 2
+RELEASE: Final = 3
 LOWEST_RELEASE: Final = 2
 
 

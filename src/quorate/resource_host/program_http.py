@@ -91,6 +91,7 @@ def _request(head: h11.Request, body: bytes, *, from_root: bool) -> ProgramReque
         condition="0" if headers.get("if-none-match") == "*" else headers.get("if-match", ""),
         body=body,
         from_root=from_root,
+        sender="program",
     )
 
 

@@ -22,14 +22,14 @@ class _Refusal(Value, frozen=True, kw_only=True):
 
 
 class HostedValues(StoredValues):
-    """The stored values of one resource. `ask` sends a request to the service, as for the programs of the resource."""
+    """The stored values of one resource. `ask` sends a request to the service."""
 
     def __init__(self, ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
         self._ask = ask
 
     @override
     async def read(self, name: str) -> bytes | None:
-        answer = await self._ask(ProgramRequest(method="GET", path=PREFIX + name))
+        answer = await self._ask(ProgramRequest(method="GET", path=PREFIX + name, sender="type"))
         if answer.status == HTTPStatus.NOT_FOUND:
             return None
         _raise_refusal(answer)
@@ -38,7 +38,8 @@ class HostedValues(StoredValues):
     @override
     async def write(self, name: str, value: bytes | None) -> None:
         method = "DELETE" if value is None else "PUT"
-        _raise_refusal(await self._ask(ProgramRequest(method=method, path=PREFIX + name, body=value or b"")))
+        request = ProgramRequest(method=method, path=PREFIX + name, body=value or b"", sender="type")
+        _raise_refusal(await self._ask(request))
 
 
 def _raise_refusal(answer: ProgramAnswer) -> None:

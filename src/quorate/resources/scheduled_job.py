@@ -182,14 +182,6 @@ class ScheduledJob(ResourceType):
             self._program = None
 
     @override
-    async def deleted(self) -> None:
-        """Delete the record of the runs."""
-        try:
-            await self.context.stored_values.write(key_of(self.context.resource_id), None)
-        except NotStored as problem:
-            self.context.log(f"the record of the runs was not deleted: {problem}", level="warning")
-
-    @override
     async def is_alive(self) -> bool:
         """Return True while the job waits for its next run, or runs."""
         return self._plan is not None and not self._plan.done()

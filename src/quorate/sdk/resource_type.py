@@ -156,7 +156,7 @@ class Context(Protocol):
 
     @property
     def stored_values(self) -> StoredValues:
-        """Return the facility that stores small values of the group in the cluster database."""
+        """Return the facility that stores small values of the resource in the cluster database."""
         ...
 
     @property

@@ -1,7 +1,8 @@
 """The facility with which a resource type stores small values in the cluster database, as a protocol.
 
-The values belong to the group of the resource, and move with it. Only the owner of the group can write them. So a value
-can say which work has begun, and no other node begins the same work.
+The values belong to the resource, and are deleted with it. Programs and other resources can neither read nor write
+them. Only the owner of the resource's group can write them. So a value can say which work has begun, and no other node
+begins the same work.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ class NotStored(FacilityError):
 
 
 class StoredValues(Protocol):
-    """Reads and writes values of the group, by name. A value has at most 16 KiB."""
+    """Reads and writes values of the resource, by name: at most 100 values with 64 KiB together, and 16 KiB each."""
 
     async def read(self, name: str) -> bytes | None:
         """Return a value, or None if there is no such value. Raises NotStored."""

@@ -7,6 +7,8 @@ The programs of a resource send these requests as HTTP over the socket of their 
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 
 from quorate.model.base import encode
@@ -24,6 +26,8 @@ class ProgramRequest(msgspec.Struct, frozen=True, kw_only=True):
     body: bytes = b""
     from_root: bool = False
     """True if the program runs as root."""
+    sender: Literal["program", "type", "unknown"] = "unknown"
+    """Who asks: a program, or the code of the resource type. A resource host of release 2 does not say it."""
 
     @property
     def text(self) -> str:

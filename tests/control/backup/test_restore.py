@@ -191,10 +191,15 @@ async def test_restore_deletes_under_the_same_rule_as_a_delete_command(world: No
     assert {known.record.name for known in world.view.resources.values()} == {"web-app"}
 
 
-async def test_deleted_group_gets_its_keys_back_and_an_existing_group_keeps_newer_ones(world: NodeInMemory) -> None:
-    await make(world, "web")
-    await make(world, "mail")
-    saved = {name: keys.GROUP_DATA + world.group_id(name) for name in ("web", "mail")}
+@pytest.mark.parametrize("prefix", [keys.GROUP_DATA, keys.STORED_VALUES])
+async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer_ones(
+    world: NodeInMemory, prefix: str
+) -> None:
+    saved = {}
+    for name in ("web", "mail"):
+        await make(world, name)
+        group = world.group_id(name)
+        saved[name] = prefix + (group if prefix == keys.GROUP_DATA else next(iter(world.view.resources_of[group])))
     old, new = (GroupData(keys={"a": StoredValue(value=value, version=1)}) for value in (b"old", b"new"))
     await world.put(*((key, old) for key in saved.values()))
     archive = await kept(world)
@@ -202,7 +207,7 @@ async def test_deleted_group_gets_its_keys_back_and_an_existing_group_keeps_newe
     await run(world, lambda v, o: delete_group(v, "mail", o, with_resources=True))
     await alone(world)
     await put_back(world, archive)
-    found = {item.key: item.value for item in (await world.store.read(prefixes=(keys.GROUP_DATA,))).items}
+    found = {item.key: item.value for item in (await world.store.read(prefixes=(prefix,))).items}
     assert found == {saved["web"]: encode(new), saved["mail"]: encode(old)}
 
 

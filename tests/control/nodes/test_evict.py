@@ -24,7 +24,7 @@ from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import EvictedNode
 from quorate.model.problems import Refused
-from quorate.model.versions import RELEASE
+from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.cluster import DestroyRequest
 from quorate.schema.nodes import EvictRequest, ResumeRequest
@@ -131,6 +131,7 @@ async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.Enrolled:
         certificate_request="",
         version="0.1.0",
         release=RELEASE,
+        lowest_release=LOWEST_RELEASE,
     )
     key = enrolment.token_key(request.secret)
     return await execute_with_snapshot(

@@ -27,7 +27,7 @@ def without_third(*, asks: bool = False, release: int = RELEASE, failures: int =
     cluster.member(3, up=False)
     cluster.put(keys.NODE_FAILURES + "3", NodeFailures(last_counted="3.a", failures=(1000.0,) * failures))
     if asks:
-        offered = Software(version="9", release=release, lowest_release=release)
+        offered = Software(version="9", release=release, lowest_release=release - 1)
         cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b", boot_id="b", software=offered))
     cluster.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", heard={"a": (2, 3) if heard else (2,)}))
     return cluster

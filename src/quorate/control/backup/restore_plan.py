@@ -21,7 +21,7 @@ from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import Change, ChangeContext, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
 from quorate.control.execution.lookup import guard_group, guard_intent
-from quorate.control.groups.checkpoints import saved_data_deletions
+from quorate.control.groups.checkpoints import resource_data_deletions, saved_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
@@ -203,6 +203,8 @@ def _group(
         )
     for resource in (members[key] for key in sorted(members)):
         _resource(view, resource, unit, kept_names)
+        if resource.id in wanted.values and resource.id not in view.resources:  # otherwise it has newer values
+            unit.writes.append(put(keys.STORED_VALUES + resource.id, wanted.values[resource.id]))
     for resource in (there[key] for key in sorted(there) if key not in wanted.resources):
         unit.guards.append(guard(keys.SPEC_RESOURCE + resource.id, view.resources[resource.id]))
         _delete_resource(view, resource, unit, kept_names)
@@ -246,7 +248,7 @@ def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreUnit, k
     unit.deleted.append(spec)
     unit.guards += deletion_guards(view, [spec])
     unit.writes.append(delete(keys.SPEC_RESOURCE + spec.id))
-    unit.writes += saved_data_deletions(view, spec.id, spec.checkpoints)
+    unit.writes += resource_data_deletions(view, spec)
     _free_name(unit, keys.name("resource", spec.name), kept_names)
 
 

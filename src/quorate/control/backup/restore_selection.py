@@ -7,7 +7,7 @@ A restore uses these parts:
 - properties of the cluster
 - descriptions and metrics of networks
 - saved files of checkpoints
-- keys that the programs of a group have stored
+- keys that the programs of a group have stored, and values that resource types have stored
 
 A restore never uses membership, coordinator, votes, assignments, facts, tokens and the history, because they describe
 the past. Nodes are identified by name, because a number is valid in one cluster only.
@@ -47,6 +47,7 @@ RESTORABLE: Final = (
     keys.CHECKPOINT,
     keys.CHECKPOINT_DATA,
     keys.GROUP_DATA,
+    keys.STORED_VALUES,
 )
 """The beginnings of the database keys that a restore reads. Of nodes, a restore uses only the names."""
 
@@ -79,6 +80,8 @@ class BackupContents(MutableState):
 
     data: dict[str, GroupData] = {}
     """The keys that the programs of each group have stored, by the id of the group."""
+    values: dict[str, GroupData] = {}
+    """The values that the type of each resource has stored, by the id of the resource."""
 
     def members(self) -> dict[str, dict[str, ResourceSpec]]:
         """Return the resources of each group. Groups without resources are not included."""
@@ -180,6 +183,8 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         wanted.receivers[key] = receiver
     elif key.startswith(keys.GROUP_DATA):
         wanted.data[key.removeprefix(keys.GROUP_DATA)] = decode(value, GroupData, key)
+    elif key.startswith(keys.STORED_VALUES):
+        wanted.values[key.removeprefix(keys.STORED_VALUES)] = decode(value, GroupData, key)
     elif key.startswith(keys.CHECKPOINT_DATA):
         wanted.chunks[key] = value
     elif key.startswith(keys.CHECKPOINT):

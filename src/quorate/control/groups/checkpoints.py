@@ -129,10 +129,17 @@ def _steps_to_save(needed_limit_kib: int) -> str:
     return f"delete some of the files; or raise the limit: quorate cluster set checkpoint_limit_kib={needed_limit_kib}"
 
 
+def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Write, ...]:
+    """Return the writes that delete the data of a resource: stored values, records about replicas, and checkpoints."""
+    writes: list[Write] = [delete(keys.STORED_VALUES + spec.id)]
+    writes += [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
+    writes += [delete(keys.fact_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]
+    return (*writes, *saved_data_deletions(view, spec.id, spec.checkpoints))
+
+
 def saved_data_deletions(view: ClusterView, resource: str, checkpoints: Iterable[Checkpoint]) -> tuple[Write, ...]:
-    """Return the writes that delete all saved data of these checkpoints (K-4), and all records about replicas."""
-    writes: list[Write] = [delete(keys.REPLICATION + resource)] if resource in view.replication else []
-    writes += [delete(keys.fact_replica(node, resource)) for node in view.replicas.get(resource, {})]
+    """Return the writes that delete all saved data of these checkpoints (K-4)."""
+    writes: list[Write] = []
     for known in checkpoints:
         if (resource, known.id) not in view.checkpoints:
             continue

@@ -14,7 +14,7 @@ from quorate.control.execution.group_state import assignment_of, is_group_offlin
 from quorate.control.execution.lookup import find_group, find_nodes, guard_group, guard_intent, require
 from quorate.control.execution.names import name_keys, name_problems, name_taken
 from quorate.control.groups.accept_loss import accepted_loss
-from quorate.control.groups.checkpoints import saved_data_deletions
+from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
 from quorate.control.groups.requirements import (
@@ -161,11 +161,7 @@ def delete_group(
             # No resource may have started meanwhile, so the last reports of the owners must not have changed.
             deleted_keys.append(keys.fact_group(node, group))
             guards.append(guard(keys.fact_group(node, group), fact))
-    saved = (
-        write
-        for resource in members.values()
-        for write in saved_data_deletions(view, resource.id, resource.checkpoints)
-    )
+    saved = (write for resource in members.values() for write in resource_data_deletions(view, resource))
     smaller_sets = []
     for key, known_set in ((keys.SPEC_SET + own, known) for own, known in view.sets.items()):
         if spec.id in (groups := known_set.record.groups):

@@ -9,7 +9,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.group_state import assignment_of, resource_fact
 from quorate.control.execution.lookup import find_resource, guard_group, guard_intent, require
 from quorate.control.execution.names import name_keys, name_problems, name_taken
-from quorate.control.groups.checkpoints import saved_data_deletions
+from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
@@ -131,7 +131,7 @@ def delete_resource(
         delete(keys.SPEC_RESOURCE + spec.id),
         delete(keys.name("resource", spec.name)),
         put(keys.SPEC_GROUP + group.id, group),
-        *saved_data_deletions(view, spec.id, spec.checkpoints),
+        *resource_data_deletions(view, spec),
     ]
     for other in {resource.id: resource for resource in (*dependents, *ordered)}.values():
         parts = (tuple(entry for entry in part if entry != spec.id) for part in other.depends_on)

@@ -8,11 +8,13 @@ from quorate.control.execution.group_state import resource_fact
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.execution.read_context import as_of, utc_text
 from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.versions import functional_level
 from quorate.core.reasons import node_name
+from quorate.core.stored_values import find_value
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Refused, error
-from quorate.model.resources.group_data import GroupData
+from quorate.model.resources.group_data import group_data_in
 from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import JobRunList, JobRunView, RunState
@@ -26,10 +28,11 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
     spec = require(find_resource, view, name)
     if spec.type != TYPE_NAME:
         raise Refused([error("resource_without_runs", where="resource", resource=spec.name)])
-    key = keys.GROUP_DATA + spec.group
-    item = (await read_store(context, (key,))).get(key)
-    stored = decode(item.value, GroupData, key).keys.get(key_of(spec.id)) if item is not None else None
-    known = decode(stored.value, JobRuns, key).runs if stored is not None else ()
+    places = keys.STORED_VALUES + spec.id, keys.GROUP_DATA + spec.group
+    snapshot = await read_store(context, places)
+    own, of_group = (group_data_in(snapshot, place) for place in places)
+    stored = find_value(own, of_group, key_of(spec.id), functional_level(view))
+    known = decode(stored.value, JobRuns, places[0]).runs if stored is not None else ()
     shown = [_view(run, runs=run is known[-1] and _runs_now(view, spec, run)) for run in reversed(known)]
     return JobRunList(as_of=as_of(context), resource=spec.name, runs=tuple(shown))
 

@@ -62,7 +62,8 @@ class TrialCluster:
         return DONE
 
     def _answer_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
-        place = (request.path, *(f"{name}={value}" for name, value in sorted(request.query.items())))
+        path = request.path.replace(KEYS, "values", 1) if request.sender == "type" else request.path
+        place = (path, *(f"{name}={value}" for name, value in sorted(request.query.items())))
         name, present = request.path.rpartition("/")[2], self._stored.get(place)
         version = present.version if present is not None else "0"
         if request.condition not in ("", version):

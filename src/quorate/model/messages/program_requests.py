@@ -28,18 +28,23 @@ PROBLEMS: Final[Messages] = {
         cause="The keys of programs are stored in the cluster database, which must stay small.",
         remedy="store large data in a file, and let a checkpoint take it to the next node",
     ),
+    "group_key_reserved": Message(
+        "programs cannot use the key {key}",
+        cause="Keys that begin with job-runs/ or replicas/ belong to the cluster.",
+        remedy="choose another name for the key",
+    ),
     "group_key_unknown": Message(
         "the group has no key {key}",
         cause="No program of the group has written the key, or a program has deleted it.",
         remedy="list the keys of the group with GET /v1/keys",
     ),
     "group_keys_full": Message(
-        "the programs of a group can store at most {keys} keys with {size} bytes together",
+        "the programs of a group, or the type of a resource, can store at most {keys} keys with {size} bytes together",
         cause="The keys of programs are stored in the cluster database, which must stay small.",
         remedy="delete keys that are not needed any more, or store large data in a file",
     ),
     "group_keys_too_often": Message(
-        "the programs of this group write their keys too often",
+        "keys are written too often",
         cause="On average, a group can write 20 times a second, and less often if its keys are large. Otherwise the "
         "history of the cluster database would grow too fast.",
         remedy="repeat the request after a second, and write less often",

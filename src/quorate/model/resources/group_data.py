@@ -1,14 +1,16 @@
 """Defines the keys that the programs of a group store in the cluster database, and the node attributes of OCF agents.
 
 All keys and attributes of a group are one record. So they are deleted with the group in one step, and their number and
-size can be limited without further reads.
+size can be limited without further reads. The values that the type of a resource stores have the same form and the
+same limits, but each resource has a record of its own for them.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.base import Value
+from quorate.model.base import Value, decode
+from quorate.model.records import Snapshot
 
 MAX_KEYS: Final = 100
 MAX_VALUE_BYTES: Final = 16_384
@@ -36,7 +38,7 @@ class NodeAttribute(Value, frozen=True, kw_only=True):
 
 
 class GroupData(Value, frozen=True, kw_only=True):
-    """All keys of one group, by name. `version` is the number of writes so far."""
+    """All keys of one group, or all stored values of one resource. `version` is the number of writes so far."""
 
     keys: dict[str, StoredValue] = {}
     attributes: dict[str, NodeAttribute] = {}
@@ -47,3 +49,9 @@ class GroupData(Value, frozen=True, kw_only=True):
 
     A request that is sent again after a lost answer is found here, and is not carried out twice.
     """
+
+
+def group_data_in(snapshot: Snapshot, key: str) -> GroupData:
+    """Return the record with this database key, or an empty one if there is none. Raises Damaged."""
+    item = snapshot.get(key)
+    return decode(item.value, GroupData, key) if item is not None else GroupData()

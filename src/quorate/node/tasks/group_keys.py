@@ -1,26 +1,30 @@
-"""Store the keys of programs and the attributes of OCF agents in the database, as long as this node owns their group.
+"""Store the keys of programs, the values of resource types and the attributes of OCF agents in the database.
 
 Every write is guarded by the owner's membership and the group's assignment. So a node that has lost the group can never
 write a key, no matter how late it writes.
 
 There is one exception: the agent of a replica that stands by can write the attributes of its own node. Such a write is
 guarded by the membership of this node.
+
+Each of the three kinds has its own limits for size and rate, so that a program cannot use up those of the others.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Literal
 
 from quorate.control.execution.lookup import find_node
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_data import write_attribute, write_key
+from quorate.core.membership.versions import functional_level
+from quorate.core.stored_values import FORMER_PREFIXES, OWN_RECORD_LEVEL, find_value, is_former_name
 from quorate.model import keys
-from quorate.model.base import MutableState, decode, encode
+from quorate.model.base import MutableState, encode
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.records import Absent, Guard, Put, Unchanged
-from quorate.model.resources.group_data import GroupData
+from quorate.model.resources.group_data import GroupData, StoredValue, group_data_in
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown
@@ -39,6 +43,7 @@ WRITE_BYTES: Final = 5_000
 BURST_S: Final = 10.0
 """After a pause, a group can write as much at once as in this many seconds on average."""
 
+_Writer = Literal["program", "type", "agent"]
 _STATUS: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_keys_full": 507}
 """The HTTP status for a refused write, by the code of the problem. For all other problems: 400."""
 
@@ -55,12 +60,12 @@ def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, .
 
 
 class _Rate(MutableState):
-    """Limits how many bytes per second the programs of a group can write to its keys."""
+    """Limits how many bytes per second one writer can write."""
 
     due_s: float = 0.0
 
     def allows(self, size_bytes: int, now_s: float) -> bool:
-        """Return True, and count the write, if the group may write now."""
+        """Return True, and count the write, if it is allowed now."""
         if self.due_s > now_s:
             return False
         self.due_s = max(self.due_s, now_s - BURST_S) + max(size_bytes, WRITE_BYTES) / BYTES_PER_S
@@ -72,38 +77,62 @@ class GroupKeys:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._rates: dict[str, _Rate] = {}
+        self._rates: dict[tuple[_Writer, str], _Rate] = {}
 
     async def answer(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        """Answer the request of a program for the keys of its group. Raises StoreError and Damaged."""
+        """Answer a request for the keys of a group, or for the values of a resource. Raises StoreError and Damaged."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return refusal(409, error("assignment_over"))
         group, name = known.record.group, request.path.removeprefix(PREFIX)
+        if request.sender == "type" or (request.sender == "unknown" and is_former_name(name, resource)):
+            return await self._answer_type(resource, group, request, request_id)
+        if name.startswith(FORMER_PREFIXES):
+            return refusal(403, error("group_key_reserved", key=quoted(name)))
+        key = keys.GROUP_DATA + group
         match request.method:
             case "GET" if request.path == KEYS:
-                stored, prefix = (await self._read(group))[0].keys, request.query.get("prefix", "")
+                stored, prefix = (await self._read(key))[0].keys, request.query.get("prefix", "")
                 return json_answer(
                     {
                         other: {"version": str(entry.version), "size": len(entry.value)}
                         for other, entry in sorted(stored.items())
-                        if other.startswith(prefix)
+                        if other.startswith(prefix) and not other.startswith(FORMER_PREFIXES)
                     }
                 )
             case "GET":
-                entry = (await self._read(group))[0].keys.get(name)
-                if entry is None:
-                    return refusal(404, error("group_key_unknown", key=name))
-                return ProgramAnswer(body=entry.value, version=str(entry.version))
+                return _value_answer(name, (await self._read(key))[0].keys.get(name))
             case "PUT" | "DELETE":
                 value = request.body if request.method == "PUT" else None
 
                 def change(data: GroupData) -> GroupData | Problem:
                     return write_key(data, name, value, condition=request.condition, request=request_id)
 
-                return await self._write(resource, group, change, request_id)
+                return await self._write(resource, key, change, request_id, "program")
             case method:
                 return refusal(405, error("program_path_unknown", method=method, path=request.path))
+
+    async def _answer_type(self, resource: str, group: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
+        own, of_group = keys.STORED_VALUES + resource, keys.GROUP_DATA + group
+        name, level = request.path.removeprefix(PREFIX), functional_level(self._context.view)
+        if request.method == "GET":
+            snapshot = await self._context.store.read(keys=(own, of_group), timeout_s=STORE_LIMIT_S)
+            found = find_value(group_data_in(snapshot, own), group_data_in(snapshot, of_group), name, level)
+            return _value_answer(name, found)
+
+        async def write(key: str, value: bytes | None) -> ProgramAnswer:
+            def change(data: GroupData) -> GroupData | Problem:
+                return write_key(data, name, value, request=request_id)
+
+            return await self._write(resource, key, change, request_id, "type")
+
+        value = request.body if request.method == "PUT" else None
+        if level < OWN_RECORD_LEVEL:
+            return await write(of_group, value)
+        answer = await write(own, value)
+        if answer.version == "1" and is_former_name(name, resource) and name in (await self._read(of_group))[0].keys:
+            await write(of_group, None)  # nobody reads it any more, so a refusal does no harm
+        return answer
 
     async def answer_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, stands_by: bool = False
@@ -123,9 +152,9 @@ class GroupKeys:
         if (node_name and node is None) or (lifetime == "reboot" and number not in up):
             return refusal(404, error("node_attribute_unknown", attribute=quoted(attribute)))
         incarnation = up[number] if lifetime == "reboot" else ""
-        group, key = view.resources[resource].record.group, f"{number}/{lifetime}/{attribute}"
+        place, key = keys.GROUP_DATA + view.resources[resource].record.group, f"{number}/{lifetime}/{attribute}"
         if request.method == "GET":
-            known = (await self._read(group))[0].attributes.get(key)
+            known = (await self._read(place))[0].attributes.get(key)
             if known is None or known.incarnation != incarnation:
                 return refusal(404, error("node_attribute_unknown", attribute=quoted(attribute)))
             return ProgramAnswer(body=known.value.encode())
@@ -138,35 +167,38 @@ class GroupKeys:
                 data, key, value, incarnation=incarnation, incarnations=up.values(), request=request_id
             )
 
-        return await self._write(resource, group, change, request_id, member_guards if stands_by else owner_guards)
+        return await self._write(
+            resource, place, change, request_id, "agent", member_guards if stands_by else owner_guards
+        )
 
-    async def _read(self, group: str) -> tuple[GroupData, int | None]:
-        """Return the keys of a group, and the revision of their record. None if there is no record."""
-        key = keys.GROUP_DATA + group
-        item = (await self._context.store.read(keys=(key,), timeout_s=STORE_LIMIT_S)).get(key)
-        return (decode(item.value, GroupData, key), item.mod_revision) if item is not None else (GroupData(), None)
+    async def _read(self, key: str) -> tuple[GroupData, int | None]:
+        """Return the record with this database key, and its revision. None if there is no record."""
+        snapshot = await self._context.store.read(keys=(key,), timeout_s=STORE_LIMIT_S)
+        item = snapshot.get(key)
+        return group_data_in(snapshot, key), item.mod_revision if item is not None else None
 
     async def _write(
         self,
         resource: str,
-        group: str,
+        key: str,
         change: Callable[[GroupData], GroupData | Problem],
         request_id: str,
+        writer: _Writer,
         guards_of: Callable[[ClusterView, int, str], tuple[Guard, ...] | None] = owner_guards,
     ) -> ProgramAnswer:
-        key = keys.GROUP_DATA + group
         while True:
             guards = guards_of(self._context.view, self._context.node, resource)
             if guards is None:
                 return refusal(409, error("assignment_over"))
-            data, revision = await self._read(group)
+            data, revision = await self._read(key)
             written = change(data)
             if isinstance(written, Problem):
                 return refusal(_STATUS.get(written.code, 400), written)
             if written is data:  # the same request was carried out before
                 return ProgramAnswer(status=204, version=str(data.writes[request_id]))
             record = encode(written)
-            if not self._rates.setdefault(group, _Rate()).allows(len(record), boot_time_s()):
+            size_bytes = len(encode(written.attributes) if writer == "agent" else record)
+            if not self._rates.setdefault((writer, key), _Rate()).allows(size_bytes, boot_time_s()):
                 return refusal(429, error("group_keys_too_often"))
             unchanged = Unchanged(key, revision) if revision is not None else Absent(key)
             try:
@@ -178,3 +210,9 @@ class GroupKeys:
             if done.succeeded:
                 return ProgramAnswer(status=204, version=str(written.version))
             await asyncio.sleep(RETRY_S)  # another program has written, or this node's copy of the database is late
+
+
+def _value_answer(name: str, entry: StoredValue | None) -> ProgramAnswer:
+    if entry is None:
+        return refusal(404, error("group_key_unknown", key=name))
+    return ProgramAnswer(body=entry.value, version=str(entry.version))
