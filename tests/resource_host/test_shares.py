@@ -37,8 +37,9 @@ NETWORK = 'ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add
 OWN_NETWORK = ("unshare", "--net", "sh", "-c", NETWORK, "sh")
 GRACE_S = 3
 NFS_CLIENT = """
-import sys
+import encodings.idna, os, sys
 from quorate.lab.probes.nfs_file import NfsFile
+os.setuid(int(sys.argv[3]))
 with NfsFile(sys.argv[1], 2049, sys.argv[2], "written") as file:
     file.write(0, b"some text")
     print(file.read(100).decode())
@@ -76,9 +77,12 @@ class Node:
         properties = {"folder": str(self.folder), "share_name": "files", **more}
         return Open(resource_id, "samba_share", "share", properties, secrets={"users": sealed})
 
-    def nfs_client(self, address: str = "127.0.0.1") -> str:
-        """Write to a file of the share and read it. Return its content, or why that failed."""
-        done = self.run(sys.executable, "-c", NFS_CLIENT, address, str(self.folder))
+    def nfs_client(self, address: str = "127.0.0.1", user: int = 0) -> str:
+        """Write to a file of the share and read it. Return its content, or why that failed.
+
+        Only the client of root gets a privileged port.
+        """
+        done = self.run(sys.executable, "-c", NFS_CLIENT, address, str(self.folder), str(user))
         return (done.stdout or done.stderr).strip().rpartition("\n")[2]
 
     def samba_client(self, user: str, address: str = "127.0.0.1") -> str:
@@ -136,6 +140,20 @@ def test_nfs_share_refuses_clients_of_other_networks_and_writes_to_a_read_only_s
     node.service.state(ReportedState.OFFLINE)
     bring_online(node.service, node.nfs(read_only=True), 2)
     assert "ROFS" in node.nfs_client()
+
+
+@pytest.mark.root
+def test_nfs_share_believes_a_user_id_from_an_ordinary_port_only_if_it_is_told_so(node: Node) -> None:
+    private = node.folder / "written"
+    private.touch(0o600)
+    os.chown(private, 1234, 1234)
+    bring_online(node.service, node.nfs())
+    assert "NFS4ERR" in node.nfs_client(user=1234)
+    assert not private.read_text()
+    node.service.send(Offline("r", 1))
+    node.service.state(ReportedState.OFFLINE)
+    bring_online(node.service, node.nfs(privileged_ports=False), 2)
+    until("the client writes", lambda: node.nfs_client(user=1234) == "some text", 30)
 
 
 @pytest.mark.root

@@ -55,6 +55,13 @@ MANIFEST: Final = Manifest(
             words="users of the clients that have only the rights of `nobody`: root, all or none",
         ),
         PropertyDefinition(
+            name="privileged_ports",
+            kind=PropertyKind.BOOLEAN,
+            default=True,
+            words="true if clients must connect from a port below 1024; otherwise every user of a client can claim to "
+            "be any other user",
+        ),
+        PropertyDefinition(
             name="grace_s",
             kind=PropertyKind.INTEGER,
             unit="s",
@@ -76,6 +83,7 @@ class Settings(msgspec.Struct, frozen=True):
     clients: list[str]
     read_only: bool
     squash: str
+    privileged_ports: bool
     grace_s: int
     address: str
     port: int
@@ -111,7 +119,7 @@ NFSv4 {{
 }}
 EXPORT {{
   Export_Id = 1; Path = "{settings.folder}"; Pseudo = "{settings.folder}";
-  SecType = sys; Protocols = 4; Access_Type = None;
+  SecType = sys; Protocols = 4; Access_Type = None; PrivilegedPort = {str(settings.privileged_ports).lower()};
   CLIENT {{
     Protocols = 4; Clients = {", ".join(settings.clients)}; Access_Type = {access}; Squash = {SQUASH[settings.squash]};
   }}
