@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from in_memory.node_in_memory import make_pki, node_spec
+from servers.rest_server import rest_server
 
 from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CertificateFiles, Forwarder
 from quorate.api.identity import TlsPaths, server_context
@@ -17,6 +18,7 @@ from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState
 from quorate.files import key_names
+from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.node.config.paths import FilePaths
@@ -25,13 +27,21 @@ WHOLE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}"
 
 
 @contextlib.asynccontextmanager
-async def node2(folder: Path, answer: bytes = WHOLE) -> AsyncIterator[tuple[NodeSpec, CertificateFiles, list[str]]]:
-    """Run a server as node 2. Return the node, this node's certificate, and the addresses that got a request."""
-    make_pki(FilePaths(folder))
+async def node2(
+    folder: Path, answer: bytes = WHOLE, heads: list[bytes] | None = None
+) -> AsyncIterator[tuple[NodeSpec, CertificateFiles, list[str]]]:
+    """Run a server as node 2. Return the node, this node's certificate, and the addresses that got a request.
+
+    `heads` gets the first line and the headers of each request.
+    """
+    if not FilePaths(folder).pki.exists():
+        make_pki(FilePaths(folder))
     tls, asked = TlsPaths.in_folder(FilePaths(folder).pki), list[str]()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if await reader.read(1):
+        if head := await reader.read(4096):
+            if heads is not None:
+                heads.append(head)
             asked.append(writer.get_extra_info("sockname")[0])
             writer.write(answer)
         writer.close()
@@ -52,15 +62,28 @@ def path(network: str, *, heard: bool = True, loses_large_packets: bool = False)
 @pytest.mark.parametrize("first", [path("a", heard=False), path("a", loses_large_packets=True)])
 async def test_request_is_forwarded_over_a_working_network_first(tmp_path: Path, first: PathState) -> None:
     async with node2(tmp_path) as (spec, certificate, asked):
-        assert await Forwarder(certificate, lambda: (first, path("b"))).ask(spec, "/v1/me") == b"{}"
+        assert await Forwarder(certificate, lambda: (first, path("b"))).ask(spec, "/v1/me", None) == b"{}"
     assert asked == [spec.addresses["b"]]
+
+
+async def test_forwarded_request_names_its_caller_and_role_and_has_no_text_of_the_caller_in_its_path(
+    tmp_path: Path,
+) -> None:
+    heads = list[bytes]()
+    async with rest_server(tmp_path) as rest, node2(tmp_path, heads=heads) as (spec, _, _):
+        await rest.world.put((f"{keys.SPEC_NODE}2", spec))
+        async with rest.remote("viewer") as http:
+            await http.get("/v1/nodes/NODE2/facts", headers={"host": "x/v1/keys?"})
+    (head,) = heads
+    assert head.startswith(b"GET /v1/nodes/2/facts HTTP/1.1\r\n")
+    assert b"x-quorate-on-behalf-of: ann\r\nx-quorate-role: viewer\r\n" in head
 
 
 async def test_machine_with_another_key_than_the_node_gets_no_request(tmp_path: Path) -> None:
     async with node2(tmp_path) as (spec, certificate, asked):
         with pytest.raises(TemporarilyRefused, match="another machine"):
             await Forwarder(certificate, tuple).forward(
-                replace(spec, public_key="another"), "POST", "/v1/x", b"{}", "ann"
+                replace(spec, public_key="another"), "POST", "/v1/x", b"{}", None
             )
     assert not asked
 
@@ -71,7 +94,7 @@ async def test_outcome_is_unknown_if_the_answer_of_the_other_node_is_not_complet
 ) -> None:
     async with node2(tmp_path, answer) as (spec, certificate, asked):
         with pytest.raises(ChangeOutcomeUnknown):
-            await Forwarder(certificate, tuple).forward(spec, "POST", "/v1/x", b"{}", "ann")
+            await Forwarder(certificate, tuple).forward(spec, "POST", "/v1/x", b"{}", None)
     assert len(asked) == 1, "a change is never sent twice"
 
 
@@ -79,4 +102,4 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
     size = ANSWER_LIMIT_BYTES + 1
     async with node2(tmp_path, WHOLE.replace(b": 2", b": %d" % size)[:-2] + b" " * size) as (spec, certificate, _):
         with pytest.raises(ChangeOutcomeUnknown, match="too long"):
-            await Forwarder(certificate, tuple).forward(spec, "GET", "/v1/x", b"", "ann")
+            await Forwarder(certificate, tuple).forward(spec, "GET", "/v1/x", b"", None)

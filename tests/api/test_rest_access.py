@@ -71,25 +71,6 @@ async def test_every_route_refuses_callers_below_its_role(rest: Rest, role: str)
                         assert (answer.status_code, codes(answer)) == (403, {"not_allowed"}), route
 
 
-async def test_viewer_may_ask_what_a_change_would_do_unless_that_is_more_than_a_decision(rest: Rest) -> None:
-    more = {
-        "POST /v1/resources", "PATCH /v1/resources/{name}", "PATCH /v1/properties", "POST /v1/fence",  # run agents
-        "POST /v1/configuration/apply",
-        "PUT /v1/users/{name}/password", "PUT /v1/cluster/certificate",  # compute with secrets
-        "PATCH /v1/quorum",  # writes to storage that the caller has named
-        "POST /v1/tokens/{name}/revoke",
-    }  # fmt: skip
-    before = rest.world.engine.engine.revision
-    async with rest.remote("viewer") as http:
-        for route in ROUTES:
-            if route.changes and "preview" in route.query:
-                path = route.path.replace("{name}", "nothing")
-                answer = await http.request(route.method, path, params={"preview": "true"}, content=b"{}")
-                refused = answer.status_code == 403
-                assert refused == (f"{route.method} {route.path}" in more), (route.path, answer.text)
-    assert rest.world.engine.engine.revision == before
-
-
 def test_viewer_can_change_only_the_own_access() -> None:
     changing = {route.path for route in ROUTES if route.changes and route.role is Role.VIEWER}
     question = "/v1/configuration/compare"  # changes nothing

@@ -187,7 +187,7 @@ def restore_password(secret: Secret) -> None:
     """Restore a fence device with this encrypted password from a backup, and decrypt the password for the agent."""
     contents, key = BackupContents(), f"{keys.SPEC_FENCE}pdu"
     contents.fences[key] = FenceDevice(name="pdu", agent="fence_apc", plugs={}, secrets={"passwd": secret})
-    problems = restore_secrets(ClusterView(), contents, KEYS, KEYS)
+    problems = restore_secrets(ClusterView(), contents, KEYS, KEYS, preview=False)
     if has_errors(problems):
         raise Refused(problems)
     decrypt_secrets(contents.fences[key], KEYS)

@@ -88,9 +88,11 @@ async def test_pages_show_availability_drills_and_alerts(browser: Browser) -> No
     drills = (await browser.http.get("/drills")).text
     assert re.search(r"kill node2.*1 group did not work for 2.3 s.*web 2.3 s.*>18 s</td>", drills, re.DOTALL)
     assert 'href="/drills/01B/stop"' in drills
-    assert "drill 01B is under way" in (await browser.http.get("/drills/begin/drain")).text
     alerts = (await browser.http.get("/alerts")).text
     assert re.search(r"Group web is not online.*not yet.*ops \(not reached yet\)", alerts, re.DOTALL)
+    await browser.person("bob", "administrator")
+    await browser.sign_in("bob")
+    assert "drill 01B is under way" in (await browser.http.get("/drills/begin/drain")).text
 
 
 async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas(browser: Browser) -> None:
@@ -263,6 +265,11 @@ async def test_viewer_sees_consequences_but_the_button_is_off(browser: Browser) 
     assert "web moves to node2." in page
     assert "it needs the role operator" in page
     assert re.search(r'value="it" disabled>', page)
+    for path, role in (("/nodes/node2/pause", "operator"), ("/nodes/node2/evict", "administrator")):
+        page = (await browser.http.get(path)).text.partition("<dialog")[2]
+        assert "Only somebody who may make this change can see them." in page
+        assert page.count(f"needs the role {role}") == 1
+        assert re.search(r'value="it" disabled>', page)
 
 
 async def test_group_without_failover_target_shows_what_would_help(browser: Browser) -> None:

@@ -9,7 +9,7 @@ import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from http import HTTPStatus
 from typing import Any, Final
-from urllib.parse import quote, unquote
+from urllib.parse import quote
 
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
@@ -19,7 +19,7 @@ from starlette.routing import Route as StarletteRoute
 
 from quorate.api.browsers import demand_own_page
 from quorate.api.call import ONE_CHANGE, AskNode, Call, NoInput
-from quorate.api.forwarding import ON_BEHALF_OF, Forwarder
+from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds
 from quorate.api.metrics import CONTENT_TYPE, write_metrics
 from quorate.api.openapi import openapi
@@ -40,6 +40,7 @@ from quorate.api.stream import change_stream, event_stream
 from quorate.api.text_views import accepted_width, check_length, text_of
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, require_role
+from quorate.control.execution.caller_types import context_for
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, PreviewOnly, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, require
@@ -125,12 +126,12 @@ def _make_endpoint(
                 raise Refused([error("view_without_text", where="accept")])
             check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
         data = await _receive_body(request, route.max_body_bytes)
-        forwarded_author = unquote(request.headers.get(ON_BEHALF_OF, "")) if caller.is_node else ""
+        limited = context_for(caller, context)
         demands_preview = bool(request.query_params.get("if_preview")) and not is_preview
-        if route.runs_on_named_node and not forwarded_author and not is_preview:
+        if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if demands_preview:  # the node that stops does not know what the caller has seen
                 await _demand_preview(
-                    context, route, Call(context, caller, request.path_params, {}, NoInput()), request
+                    context, route, Call(limited, caller, request.path_params, {}, NoInput()), request
                 )
                 demands_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
@@ -140,8 +141,7 @@ def _make_endpoint(
         # killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
         body = await in_thread(read_body, data, route.input_type) if large else read_body(data, route.input_type)
-        ask = _make_ask(forwarder, forwarded_author or caller.name)
-        call = Call(context, caller, request.path_params, request.query_params, body, forwarded_author, ask)
+        call = Call(limited, caller, request.path_params, request.query_params, body, _make_ask(forwarder, caller))
 
         async def handler(call: Call[Any]) -> Value:
             if demands_preview and call.made is None:  # a change that was made already is not judged again
@@ -237,7 +237,7 @@ _NO_TIME: Final = AsOf(generation=0, revision=0, age_s=0.0, answered_by="")
 _VERBS: Final = {"POST": "create", "PATCH": "change", "DELETE": "delete"}
 
 
-def _make_ask(forwarder: Forwarder, author: str) -> AskNode:
+def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
     """Return the function with which a handler asks other nodes.
 
     Each other node has only a short time to answer, so that one silent node does not delay the whole answer.
@@ -246,7 +246,7 @@ def _make_ask(forwarder: Forwarder, author: str) -> AskNode:
     async def ask(node: NodeSpec, path: str, body: bytes) -> bytes | None:
         try:
             async with asyncio.timeout(ASK_LIMIT_S):
-                return await forwarder.ask(node, path, author, body)
+                return await forwarder.ask(node, path, caller, body)
         except TimeoutError:
             return None
 
@@ -265,11 +265,12 @@ async def _forward_to_node(
         return None
     wait_s = read_seconds(request.query_params.get("wait_s"), "wait_s")
     reason = request.query_params.get("reason", "")
-    target = quote(request.url.path) + (f"?reason={quote(reason)}" if reason else "")
+    # No text of the caller is in the path, so that he cannot choose what the other node is asked.
+    target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
     member = context.view.authority.members.get(node.node)
     former = member.record.incarnation if member is not None else ""
     try:
-        status, body = await forwarder.forward(node, request.method, target, data, caller.name)
+        status, body = await forwarder.forward(node, route.method, target, data, caller)
     except TemporarilyRefused:
         if node.node in context.view.authority.up():
             raise
@@ -361,7 +362,8 @@ def _sign_out_endpoint(sign_ins: SignIns) -> Endpoint:
 def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -> Endpoint:
     """Answer with a list of problems if the endpoint raises an error. `pattern` is the path of the route.
 
-    A request of the console comes from the person whose session it names.
+    A request of the console comes from the person whose session it names. A request that a node forwards comes from
+    the caller whom it names, and is accepted only at routes that must run on a certain node.
     """
 
     async def guarded(request: Request) -> Response:
@@ -369,10 +371,14 @@ def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -
             demand_own_page(request)
             if caller_of(request).is_console and (person := sign_ins.caller(request)) is not None:
                 request.scope["state"]["caller"] = person
+            elif (forwarded := forwarded_caller(caller_of(request), request.headers)) is not None:
+                request.scope["state"]["caller"] = forwarded
+                if pattern not in _FORWARDED_PATHS:
+                    raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
             return await endpoint(request)
         except Refused as refused:
             status = http_status(problem.code for problem in refused.problems)
-            if status == HTTPStatus.FORBIDDEN or request.url.path in _JOIN_PATHS:
+            if status == HTTPStatus.FORBIDDEN or pattern in _JOIN_PATHS:
                 _log_refusal(request, refused)
             return _problem_response(refused.problems, status)
         except TemporarilyRefused as problem:
@@ -391,13 +397,14 @@ def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -
 
 
 _JOIN_PATHS: Final = {"/v1/join", "/v1/witness-join"}
+_FORWARDED_PATHS: Final = {route.path for route in ROUTES if route.runs_on_named_node}
 
 
 def _log_refusal(request: Request, refused: Refused) -> None:
     """Log who sent a request without the right to do so, because nothing else records such a request."""
     who = caller_of(request).name or "a caller without a known certificate"
     where = request.client.host if request.client else "this machine"
-    text = f"refused {request.method} {request.url.path[:200]} by {who} from {where}: {refused.problems[0].what}"
+    text = f"refused {request.method} {request.scope['path'][:200]} by {who} from {where}: {refused.problems[0].what}"
     log.warning("%s", text[:MAX_LOGGED_CHARACTERS])
 
 
@@ -406,7 +413,7 @@ _INTERNAL_ERROR: Final = error("internal_fault")
 
 async def _no_route(request: Request, problem: Exception) -> Response:
     assert isinstance(problem, HTTPException)
-    found = error("route_unknown", method=request.method, path=quoted(request.url.path), problem=problem.detail)
+    found = error("route_unknown", method=request.method, path=quoted(request.scope["path"]), problem=problem.detail)
     return _problem_response((found,), problem.status_code)
 
 

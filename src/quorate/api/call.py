@@ -80,7 +80,6 @@ class Call(LocalValue, Generic[I]):
     path: Mapping[str, str]
     query: Mapping[str, str]
     body: I
-    on_behalf_of: str = ""
     ask: AskNode = ask_no_node
     """Asks another node for data that only that node has."""
     made: StartedChange[ChangeResult] | None = None
@@ -94,7 +93,7 @@ class Call(LocalValue, Generic[I]):
     @property
     def author(self) -> str:
         """Return the name of the author for the history of changes."""
-        return self.on_behalf_of or self.caller.name
+        return self.caller.name
 
     @property
     def wait_s(self) -> float | None:
@@ -237,8 +236,6 @@ PART_PARAMETERS: Final = ("text", "after", "limit")
 
 ONE_CHANGE: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
 """The handlers that make exactly one change, with `Call.run_change`. Such changes can be made together."""
-PURE_CHANGES: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
-"""The handlers that only run a command, which is a pure function. Everybody may ask what such a change would do."""
 H = TypeVar("H", bound=Callable[[Any], Awaitable[Value]])
 
 
@@ -266,7 +263,6 @@ def change_by(
             lambda view, change_context: command(view, *given, change_context, **flags), until, steady=steady
         )
 
-    PURE_CHANGES.add(handler)
     return one_change(handler)
 
 

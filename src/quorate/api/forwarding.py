@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 import httpx2
 
 from quorate.certificates import read_certificate
+from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState, best_networks_first
 from quorate.model.nodes import NodeSpec
@@ -21,6 +22,7 @@ from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.runtime.overriding import override
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
+WITH_ROLE: Final = "x-quorate-role"
 CONNECT_LIMIT_S: Final = 2.5
 """The time limit for a TCP connection, and again for its TLS handshake, in seconds."""
 FORWARD_LIMIT_S: Final = 10.0
@@ -31,6 +33,22 @@ CertificateFiles = tuple[Path, Path]
 """The files with the certificate of this machine, and with its key."""
 
 
+def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | None:
+    """Return the caller whose request a node has forwarded. Return None if the sender asks for itself."""
+    name, role = unquote(headers.get(ON_BEHALF_OF, "")), headers.get(WITH_ROLE)
+    if not sender.is_node or (not name and role is None):
+        return None
+    # During an upgrade, a node with the former version sends no role. It has checked the role itself.
+    granted = sender.role if role is None else Role.__members__.get(role.upper(), Role.NOBODY)
+    return Caller(name, granted, is_forwarded=True)
+
+
+def _headers_for(caller: Caller | None) -> dict[str, str]:
+    """Return the headers from which `forwarded_caller` reads the caller."""
+    # The name is percent-encoded, because a header allows neither line breaks nor characters beyond ASCII.
+    return {} if caller is None else {ON_BEHALF_OF: quote(caller.name), WITH_ROLE: caller.role.name.lower()}
+
+
 class Forwarder:
     """Sends requests to nodes. This machine identifies itself to them with its certificate."""
 
@@ -39,29 +57,30 @@ class Forwarder:
         self._certificate = certificate
         self._paths = paths
 
-    async def ask(self, node: NodeSpec, path: str, author: str = "", body: bytes = b"") -> bytes | None:
+    async def ask(self, node: NodeSpec, path: str, caller: Caller | None, body: bytes = b"") -> bytes | None:
         """Return the answer of another node. Return None if the node does not answer, or refuses.
 
         The method is GET if the body is empty, and POST otherwise.
         """
         try:
-            status, answer = await self.forward(node, "POST" if body else "GET", path, body, author)
+            status, answer = await self.forward(node, "POST" if body else "GET", path, body, caller)
         except (TemporarilyRefused, ChangeOutcomeUnknown):
             return None
         return answer if status == HTTPStatus.OK else None
 
     async def forward(
-        self, node: NodeSpec | WitnessedNode, method: str, target: str, body: bytes, author: str
+        self, node: NodeSpec | WitnessedNode, method: str, target: str, body: bytes, caller: Caller | None
     ) -> tuple[int, bytes]:
         """Return the status and body of the node's answer.
+
+        The node checks the role of `caller`. With None, this machine asks for itself, with all its rights.
 
         Try each address of the node, beginning with the networks that work. Raise TemporarilyRefused if the node cannot
         be reached, and ChangeOutcomeUnknown if the answer was lost.
         """
         if self._certificate is None:
             raise TemporarilyRefused(Refused([error("forwarding_without_certificate", where="node", node=node.name)]))
-        # The name is percent-encoded, because a header allows neither line breaks nor characters beyond ASCII.
-        headers = {"content-type": "application/json", ON_BEHALF_OF: quote(author)}
+        headers = {"content-type": "application/json", **_headers_for(caller)}
         limits = httpx2.Timeout(FORWARD_LIMIT_S, connect=CONNECT_LIMIT_S)
         tls = _tls_for(node.public_key, self._certificate)
         tried = list[str]()

@@ -22,7 +22,6 @@ from quorate.api import (
 from quorate.api.call import (
     CHANGE_PARAMETERS,
     PART_PARAMETERS,
-    PURE_CHANGES,
     NoInput,
     answer_in_thread,
     answer_of,
@@ -99,8 +98,8 @@ class Route(LocalValue, dict=True):
 
     @property
     def preview_role(self) -> Role:
-        """Return the role that a preview needs. Who sees the cluster may ask for everything that is only a decision."""
-        return Role.VIEWER if self.handler in PURE_CHANGES | _PURE_PREVIEWS else self.role
+        """Return the role that a preview needs: that of the change, unless the route is in `OPEN_PREVIEWS`."""
+        return Role.VIEWER if self.method == "POST" and self.path in OPEN_PREVIEWS else self.role
 
     @property
     def changes(self) -> bool:
@@ -126,14 +125,12 @@ class Route(LocalValue, dict=True):
         return ChangeResponse if get_origin(found) is Change else found
 
 
-_PURE_PREVIEWS: Final = frozenset[Handler]({
-    handlers.change_cluster, handlers.stop_cluster, handlers.destroy_cluster, handlers.remove_checkpoint,
-    drill_handlers.start_drill,
-    node_handlers.stop_node, node_handlers.restart_node, node_handlers.confirm_off, node_handlers.evict_node,
-    group_handlers.group_online, group_handlers.move_group, group_handlers.maintain_resource,
-    group_handlers.destroy_group, backup_handlers.revert_change,
+OPEN_PREVIEWS: Final = frozenset({
+    "/v1/groups/{name}/online", "/v1/groups/{name}/offline", "/v1/groups/{name}/move",
+    "/v1/nodes/{name}/drain", "/v1/nodes/{name}/resume", "/v1/nodes/{name}/stop", "/v1/nodes/{name}/restart",
+    "/v1/changes",  # each of its changes needs the role of its own preview
 })  # fmt: skip
-"""Further handlers whose previews only decide. Others run programs, or write to storage that the caller has named."""
+"""The changes that a viewer may preview. They tell only where groups would go, as the forecast does (decision 0223)."""
 
 
 def _read_route(path: str, handler: Handler, *query: str) -> Route:

@@ -11,7 +11,7 @@ from typing import Any, Final, Protocol
 from urllib.parse import unquote
 from uuid import UUID
 
-from quorate.api.call import ONE_CHANGE, PURE_CHANGES, Call, Command, MakeCondition, always_met
+from quorate.api.call import ONE_CHANGE, Call, Command, MakeCondition, always_met
 from quorate.api.inputs import read_fields
 from quorate.control.execution.access import Role, require_role
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
@@ -110,7 +110,6 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
             lambda view, _: _all_met(view, parts, done),
         )
 
-    PURE_CHANGES.add(several_changes)  # `_note` checks the role for each change
     return several_changes
 
 
@@ -149,7 +148,7 @@ async def _note(call: Call[SeveralChanges], known: tuple[SingleRoute, ...], requ
     require_role(call.caller, route.preview_role if call.is_preview else route.role)
     query = {name: value for name, value in call.query.items() if name in {"reason", "preview"}}
     body = read_fields(request.body, route.input_type)
-    noted = _NotedCall(call.context, call.caller, path, query, body, call.on_behalf_of, call.ask)
+    noted = _NotedCall(call.context, call.caller, path, query, body, call.ask)
     await route.handler(noted)
     return noted.parts
 

@@ -69,7 +69,8 @@ class Dialogs:
             answer = await self._ask(session, dialog, query)
             preview, warnings = answer.preview, answer.warnings
         except NotDone as refused:
-            problems = problems or refused.problems
+            if _may(frame, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
+                problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
         return self._page(session, frame, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
     async def _ask(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
@@ -163,9 +164,14 @@ class Dialogs:
             has_changed=has_changed,
             can_override=can_override,
             changes=preview is not None and preview.has_changes,
-            may=ROLES.index(frame.me.role) >= ROLES.index(dialog.role),
+            may=_may(frame, dialog),
             is_incomplete=is_first and bool(at_field),
         )
+
+
+def _may(frame: Frame, dialog: Dialog) -> bool:
+    """Return True if the person has the role that the change needs."""
+    return ROLES.index(frame.me.role) >= ROLES.index(dialog.role)
 
 
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:

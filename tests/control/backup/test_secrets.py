@@ -156,3 +156,16 @@ async def test_secrets_in_a_backup_are_restored_only_with_its_pass_phrase(world:
     assert (await put_back(world, archive)).keys() == {"secret_kept"}
     assert await put_back(world, archive, SAVED) == {}
     assert pin(world) == "hush"
+
+
+async def test_preview_of_a_restore_does_not_tell_if_a_secret_is_the_stored_one(world: NodeInMemory) -> None:
+    async def would_change(archive: bytes) -> bool:
+        return bool((await restore(world, RestoreRequest(archive=archive, preview=True), "ann", "", SAVED)).items)
+
+    await create(world)
+    right = await saved(world, SAVED)
+    await set_pin(world, "a guess")
+    wrong = await saved(world, SAVED)
+    await set_pin(world, "hush")
+    assert (await would_change(right), await would_change(wrong)) == (True, True)
+    assert not await would_change(await saved(world, SAVED)), "the same change has set the secret"

@@ -78,7 +78,8 @@ async def restore(
         older = backup.manifest.functional_level
         problems.append(error("backup_older", where="archive", level=older, lowest=LOWEST_RELEASE))
     translate_node_numbers(context.view, wanted, backup, request.map_nodes, problems)
-    problems += await in_thread(restore_secrets, context.view, wanted, context.secret_keys, keys)
+    own_keys = context.secret_keys
+    problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
     problems += cluster_setting_problems(context.view, wanted)
     problems += saved_file_warnings(context.view, wanted, same_cluster=same) + _others_up(context, force=request.force)
     if request.preview:

@@ -70,7 +70,7 @@ def _saved(holder: H, own: SecretKeys, saved: SecretKeys | None, missing: list[s
 
 
 def restore_secrets(
-    view: ClusterView, wanted: BackupContents, own: SecretKeys, saved: SecretKeys | None
+    view: ClusterView, wanted: BackupContents, own: SecretKeys, saved: SecretKeys | None, *, preview: bool
 ) -> list[Problem]:
     """Encrypt the secrets of a backup for this cluster.
 
@@ -78,20 +78,23 @@ def restore_secrets(
     changes the agent or the parameters of a fence device, the device loses its present secrets. The changed fence
     device could send these secrets to another place. The same is true for a receiver of alerts. The function returns a
     warning for each secret that must be set again, and an error if the pass phrase is wrong.
+
+    A preview does not compare values, because anybody can make a backup with a guess. It takes two secrets as equal if
+    the same change has set them.
     """
     problems: list[Problem] = []
     for key, device in wanted.fences.items():
         fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE))
         present = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
-        wanted.fences[key] = _restore_secret_values(device, present, own, saved, problems)
+        wanted.fences[key] = _restore_secret_values(device, present, own, saved, problems, preview=preview)
     for key, receiver in wanted.receivers.items():
         known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT))
         present = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
-        wanted.receivers[key] = _restore_secret_values(receiver, present, own, saved, problems)
+        wanted.receivers[key] = _restore_secret_values(receiver, present, own, saved, problems, preview=preview)
     for own_id, spec in wanted.resources.items():
         resource = view.resources.get(own_id)
         present = resource.record.secrets if resource is not None else {}
-        wanted.resources[own_id] = _restore_secret_values(spec, present, own, saved, problems)
+        wanted.resources[own_id] = _restore_secret_values(spec, present, own, saved, problems, preview=preview)
     return list(dict.fromkeys(problems))
 
 
@@ -104,7 +107,13 @@ def _is_same_receiver(present: AlertReceiver, wanted: AlertReceiver) -> bool:
 
 
 def _restore_secret_values(
-    holder: H, present: Mapping[str, Secret], own: SecretKeys, saved: SecretKeys | None, problems: list[Problem]
+    holder: H,
+    present: Mapping[str, Secret],
+    own: SecretKeys,
+    saved: SecretKeys | None,
+    problems: list[Problem],
+    *,
+    preview: bool,
 ) -> H:
     made = {}
     for name, secret in holder.secrets.items():
@@ -120,11 +129,15 @@ def _restore_secret_values(
         if value is None:
             made[name] = now or Secret(set_by=secret.set_by)
             problems += _not_restored(holder, name, secret, now)
-        elif now is not None and is_same_secret(now, value, place, own):
+        elif now is not None and (_has_same_origin(now, secret) if preview else is_same_secret(now, value, place, own)):
             made[name] = now
         else:
             made[name] = own.seal(value, place, secret.set_by)
     return base.replace(holder, secrets=made)
+
+
+def _has_same_origin(present: Secret, saved: Secret) -> bool:
+    return not present.missing and present.set_by == saved.set_by
 
 
 def _not_restored(holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:

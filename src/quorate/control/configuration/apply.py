@@ -75,7 +75,7 @@ def compare_configuration(
     view: ClusterView, wanted: Configuration, change_context: ChangeContext
 ) -> tuple[tuple[ObjectChange, ...], tuple[Problem, ...]]:
     """Return what `apply_configuration` would change, and why it would be refused now."""
-    commands = _run_commands(view, FileInput(wanted), change_context)
+    commands = _run_commands(view, FileInput(wanted), replace(change_context, preview=True))
     found = {one.key: one for one in _changed_objects(view, commands.combined)}
     for key in commands.undeletable:
         removed = object_change(view, key, present_record(view, key), None)

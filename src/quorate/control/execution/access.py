@@ -1,7 +1,7 @@
 """Defines the roles of users, and the caller of a request (design §7).
 
-A node can forward the request of a caller whom another node has already identified. The forwarding node names this
-caller in the request. `api.identity` reads the certificates and sockets by which callers are identified.
+A node can forward the request of a caller whom it has identified. It names this caller and the role in the request, and
+the other node checks the role again. `api.identity` reads the certificates and sockets by which callers are identified.
 """
 
 from __future__ import annotations
@@ -33,7 +33,9 @@ class Caller(LocalValue):
     name: str
     role: Role
     is_node: bool = False
-    """True if the caller is a node of the cluster that forwards the request of somebody else."""
+    """True if the caller is a node of the cluster that asks for itself."""
+    is_forwarded: bool = False
+    """True if another node has identified the caller, and has forwarded the request."""
     is_console: bool = False
     """True if the caller is the console of this node, which has named no session."""
     key: str = ""

@@ -55,8 +55,8 @@ def how_to_set(holder: Holder, name: str) -> str:
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
     """Return the object with the given secret values encrypted in it.
 
-    None removes a secret value. A secret value that is already set is not encrypted again. Raises Refused if this node
-    cannot encrypt.
+    None removes a secret value. A secret value that is already set is not encrypted again, except in a preview:
+    nobody may test guesses with previews, which leave no record. Raises Refused if this node cannot encrypt.
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():
@@ -65,7 +65,7 @@ def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: 
             made.pop(name, None)
         else:
             assert keys is not None, "who makes such a change gives it the keys"
-            if not is_same_secret(made.get(name), value, place, keys):
+            if change_context.preview or not is_same_secret(made.get(name), value, place, keys):
                 made[name] = _encrypt(keys, value, place, change_context.audit_id)
     return replace(holder, secrets=made)
 

@@ -31,8 +31,7 @@ def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
 def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
     """Return the description and the properties of an installed type. Raises Refused if this node cannot use it.
 
-    Any viewer can ask for this. So a name such as `module:Class`, which would run any Python code of the node, is
-    refused.
+    A name such as `module:Class` is refused, because a request that only reads must not run any Python code.
     """
     installed = types.search("")
     manifest = types.find(name) if ":" not in name or name in installed else None

@@ -89,6 +89,12 @@ PROBLEMS: Final[Messages] = {
         remedy="ask an administrator to do this, or to give you the role {role}. Root on a node may do everything",
         status=403,
     ),
+    "not_forwardable": Message(
+        "a node cannot send this request on behalf of somebody else",
+        cause="Nodes forward only requests that a certain node must carry out, such as the stop of this node.",
+        remedy="send the request directly, with your own certificate",
+        status=403,
+    ),
     "outcome_unknown": Message(
         "the cluster database did not answer: the change may have been made, or may still be made",
         cause="The connection to the database broke while the change was being written. The change is never "

@@ -155,7 +155,7 @@ class ApiListeners:
             forwarder_type = await in_thread(_load_forwarder)
             folder = self._context.file_paths.pki
             self._forwarder = forwarder_type((folder / "node.pem", folder / "node.key"), self._api.paths)
-        answer = await self._forwarder.ask(node, "/v1/keys")
+        answer = await self._forwarder.ask(node, "/v1/keys", None)
         try:
             return decode(answer, KeysAnswer, node.name) if answer is not None else None
         except Damaged:

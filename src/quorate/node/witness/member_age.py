@@ -98,7 +98,7 @@ class WitnessMemberAge:
         body = encode(WitnessLog(member=log.member, last_entry=log.last_entry, in_use=in_use))
         try:
             async with asyncio.timeout(ASK_LIMIT_S):
-                status, answer = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, "")
+                status, answer = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, None)
             found = decode(answer, WitnessLog, node.name) if status == HTTPStatus.OK else None
         except (TemporarilyRefused, ChangeOutcomeUnknown, OSError, Damaged):
             return None

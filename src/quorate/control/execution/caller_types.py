@@ -1,0 +1,84 @@
+"""Limit which resource types a caller can make this node load (decision 0223).
+
+To find the type `module:Class`, root imports the module. Only an administrator may cause that. The limit is in the
+catalogue that each request gets, so no handler or command can forget it.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Mapping
+from typing import cast
+
+from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.context import Context
+from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.replication import AGENT_TYPES
+from quorate.model.resources.resource_type import Manifest, Objection
+
+
+def context_for(caller: Caller, context: Context) -> Context:
+    """Return the context for one request. For a caller below administrator, it knows only installed and used types."""
+    return context if caller.role >= Role.ADMINISTRATOR else cast("Context", _LimitedContext(context))
+
+
+class _LimitedContext:
+    """Is the same as another context, except for its catalogue."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self.types: TypeCatalogue = _KnownTypes(context)
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._context, name)
+
+
+class _KnownTypes:
+    """Finds only the types that root has installed, or that an administrator has given to a resource.
+
+    It reads each list at most once, because one request can contain thousands of names.
+    """
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def find(self, type_name: str) -> Manifest | None:
+        known = self._known_name(type_name)
+        return self._context.types.find(known) if known else None
+
+    def why_unusable(self, type_name: str) -> str:
+        if known := self._known_name(type_name):
+            return self._context.types.why_unusable(known)
+        return "it is not installed on this node and no resource uses it, so only an administrator can ask for it"
+
+    def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
+        """Return None. An agent that judges values runs as root, so it gets only those of an administrator."""
+        del type_name, name, values
+        return None
+
+    def names(self) -> tuple[str, ...]:
+        return self._names
+
+    def search(self, text: str) -> tuple[str, ...]:
+        return tuple(name for name in self._installed if text.casefold() in name.casefold())
+
+    def _known_name(self, type_name: str) -> str:
+        """Return the name under which a type is used or installed, or an empty text."""
+        if type_name in self._used or type_name.replace(AGENT_TYPES, "ocf:", 1) in self._installed:
+            return type_name
+        built_in = type_name.casefold().replace(" ", "_")  # WSFC has names such as `IP Address`
+        return built_in if built_in in self._installed else ""
+
+    @functools.cached_property
+    def _used(self) -> frozenset[str]:
+        # The tuple is made in one step, so a thread can read it while the event loop changes the replica.
+        return frozenset(known.record.type for known in tuple(self._context.view.resources.values()))
+
+    @functools.cached_property
+    def _installed(self) -> dict[str, None]:
+        return dict.fromkeys(self._context.types.search(""))
+
+    @functools.cached_property
+    def _names(self) -> tuple[str, ...]:
+        return self._context.types.names()
