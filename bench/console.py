@@ -25,9 +25,10 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from figures import exit_status, report
 from quorate.api.server import ApiServer, ConsoleSocket
-from quorate.control.cluster.sessions import begin_session, hash_of
+from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import group_offline, group_online
 from quorate.web.signing_in import COOKIE
+from quorate.wire.console_connection import session_text
 
 NODES, GROUPS, READERS = 64, 1000, 50
 FIRST_BYTE_MS, COMPLETE_MS, VISIBLE_MS, MEMORY_MB, IDLE_PERCENT, READERS_PERCENT = 150, 1000, 100, 60, 0.5, 10
@@ -89,7 +90,8 @@ async def fill(world: NodeInMemory) -> str:
         await world.assign(name, 1 + number % NODES)
         await run(world, lambda view, context, name=name: group_online(view, name, context))  # type: ignore[misc]
         await world.report_desired_states(name)
-    await run(world, lambda view, context: begin_session(view, hash_of(SESSION), "ann", "viewer", "", context))
+    signed_in = new_session("ann", "viewer", "node 1", "", world.now_s)
+    await run(world, lambda view, _: begin_session(view, hash_of(session_text(SESSION, "")), signed_in))
     return world.group_id("g0007")
 
 

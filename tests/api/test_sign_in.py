@@ -8,6 +8,7 @@ from pathlib import Path
 
 import httpx2
 import pytest
+from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from servers.rest_server import codes
 from starlette.routing import Route
@@ -16,10 +17,18 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import SIGN_IN_PATH
 from quorate.api.server import ApiServer, ConsoleSocket
-from quorate.api.sign_in import FREE_ATTEMPTS
+from quorate.api.wrong_passwords import FORGET_S, FREE_ATTEMPTS, LONGEST_DELAY_S, WrongPasswords
 from quorate.control.backup.backup import take_backup
+from quorate.control.cluster import sessions
+from quorate.control.cluster.sessions import MAX_SESSIONS
 from quorate.control.execution import executor
+from quorate.control.execution.access import Caller, Role
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.line_limit import MAX_LINES
 from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S
+from quorate.model.users import UserCertificate
+from quorate.ports.store_engine import MAX_TXN_OPS
 from quorate.ports.store_memory import Fault
 from quorate.wire.backup_archive import read_archive
 
@@ -185,6 +194,111 @@ async def test_revoked_person_has_no_password_and_no_session_any_more(console: C
     assert (await console.sign_in(code=code)).status_code == 403, "a link does not outlive the access"
     assert (await console.name_of(ann), await console.name_of(ben)) == ("", "ben")
     assert (await console.sign_in(name="ann", password=PASSWORD)).status_code == 403
+
+
+async def _copy_session(console: Console, count: int) -> list[str]:
+    """Write copies of the only session past all limits, as many requests at one moment could. Return their texts."""
+    (known,) = console.world.view.sessions.values()
+    texts = [f"copy {number}" for number in range(count)]
+    for first in range(0, count, 1000):
+        await console.world.put(*((keys.SESSION + sessions.hash_of(one), known.record) for one in texts[first:][:1000]))
+    return texts
+
+
+@pytest.mark.parametrize("way", ["revoke", "new password"])
+async def test_person_loses_access_whatever_the_number_of_sessions(console: Console, way: str) -> None:
+    await console.set_password("vera", "viewer")
+    await console.session(name="vera", password=PASSWORD)
+    texts = await _copy_session(console, MAX_TXN_OPS + 1)
+    assert await console.name_of(texts[-1]) == "vera"
+    async with console.root() as http:
+        if way == "revoke":
+            assert (answer := await http.post("/v1/users/vera/revoke")).is_success, answer.text
+        await console.set_password("vera", "viewer")  # the same password again does not bring a session back
+        left = next(one for one in texts if sessions.hash_of(one) in console.world.view.sessions)
+        assert await console.name_of(left) == ""
+        assert (await http.get("/v1/sessions")).json()["sessions"] == []
+
+
+async def test_people_sign_in_after_very_many_sessions_have_expired_and_each_deletes_some(console: Console) -> None:
+    await console.set_password("ann")
+    await console.session(name="ann", password=PASSWORD)
+    await _copy_session(console, MAX_TXN_OPS + 1)
+    console.world.now_s += SESSION_S + 1
+    assert await console.name_of(await console.session(name="ann", password=PASSWORD)) == "ann"
+    assert len(console.world.view.sessions) < MAX_TXN_OPS
+
+
+async def _root_session(console: Console) -> str:
+    async with console.root() as http:
+        return await console.session(code=(await http.post("/v1/sign-in-link")).json()["code"])
+
+
+async def test_further_session_ends_the_oldest_of_its_person_and_hides_no_other_sign_in(console: Console) -> None:
+    await console.set_password("ann")
+    ann, made = await console.session(name="ann", password=PASSWORD), list[str]()
+    for _ in range(MAX_SESSIONS + 1):
+        console.world.now_s += 1
+        made.append(await _root_session(console))
+    assert len(console.world.view.sessions) == MAX_SESSIONS + 1
+    assert [bool(await console.name_of(one)) for one in (ann, made[0], made[1])] == [True, False, True]
+    await console.session(name="ann", password=PASSWORD, source="192.0.2.7")
+    logged = [fields for _, event, fields in console.world.noted if event == "signed in"]
+    assert len(logged) == MAX_LINES + 2
+    assert logged[-1] == {"user": "ann", "source": "192.0.2.7", "role": "administrator", "way": "password"}
+
+
+async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console: Console) -> None:
+    world, now_s = console.world, int(console.world.now_s)
+    certificate = UserCertificate(name="bob", role="viewer", issued_at=world.wall_time(), expires_s=now_s + 100)
+    await world.put((f"{keys.USER}ab", certificate))
+    caller, code = Caller("bob", Role.VIEWER, key="ab"), sessions.hash_of("code")
+    await run(world, lambda view, context: sessions.make_link(view, caller, 1, code, context))
+    async with console.client(await console.session(code="code")) as http:
+        bob = await console.session(code=(await http.post("/v1/sign-in-link")).json()["code"])
+    root = await _root_session(console)
+    await world.put((f"{keys.USER}ab", replace(certificate, expires_s=now_s + 200)))
+    world.now_s += 150
+    assert await console.name_of(bob) == "bob", "the certificate was renewed"
+    world.now_s += 100
+    assert await console.name_of(bob) == ""
+    assert await console.name_of(root)
+    await world.delete(f"{keys.SPEC_NODE}1")
+    assert await console.name_of(root) == ""
+
+
+async def test_right_password_of_one_person_does_not_allow_more_guesses_for_another(console: Console) -> None:
+    await console.set_password("ann")
+    await console.set_password("vera", "viewer")
+    for _ in range(FREE_ATTEMPTS):
+        assert codes(await console.sign_in(name="ann", password="wrong")) == {"sign_in_refused"}
+    await console.session(name="vera", password=PASSWORD)
+    assert codes(await console.sign_in(name="ann", password="wrong")) == {"sign_in_refused"}
+    assert codes(await console.sign_in(name="ann", password="wrong")) == {"sign_in_delayed"}
+
+
+def test_delay_has_a_limit_and_ends_with_the_right_password_or_after_an_hour() -> None:
+    wrong = WrongPasswords()
+    for _ in range(2000):
+        wrong.add("here", "ann", 0.0)
+        wrong.add("there", "ann", 0.0)
+    assert wrong.wait_s("here", 1.0) == LONGEST_DELAY_S - 1
+    wrong.forgive("here", "ann")
+    wrong.add("there", "ann", FORGET_S)
+    assert wrong.wait_s("here", 1.0) == wrong.wait_s("there", FORGET_S) == 0
+
+
+async def test_wrong_password_is_logged_with_address_and_name(
+    console: Console, caplog: pytest.LogCaptureFixture
+) -> None:
+    await console.set_password("Ann")
+    await console.sign_in(name="ann", password="wrong")
+    await console.sign_in(name=PASSWORD, password="", source="192.0.2.2")
+    assert [(level, fields) for level, event, fields in console.world.noted if event == "wrong password"] == [
+        ("warning", {"user": "Ann", "source": "192.0.2.1"}),
+        ("warning", {"user": "(unknown name)", "source": "192.0.2.2"}),
+    ]
+    assert not caplog.records, "wrong passwords do not use up the lines for other refusals"
 
 
 async def test_backup_contains_neither_passwords_nor_sessions(console: Console) -> None:

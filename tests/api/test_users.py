@@ -29,6 +29,7 @@ from quorate.api.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
 from quorate.api.server import ApiServer
 from quorate.certificates import read_certificate
 from quorate.client import NoConnection, open_cluster
+from quorate.control.cluster.users import MAX_CERTIFICATES
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import decode, replace
@@ -36,6 +37,7 @@ from quorate.model.nodes import EvictedNode
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessKeys, WitnessLog
 from quorate.model.shared_keys import KeyFact
+from quorate.model.users import UserCertificate
 from quorate.node.config.paths import FilePaths
 from quorate.schema.cluster import KeysAnswer
 from quorate.schema.objects import WhoAmI
@@ -161,6 +163,21 @@ async def test_revoked_user_is_refused_and_an_open_connection_ends(network: Netw
         assert (await bob.get("/v1/me")).status_code == 200
         assert [user["name"] for user in (await bob.get("/v1/users")).json()["users"]] == ["bob"]
     await refused_everywhere(network, network.client(network.root / "ann"))
+
+
+async def test_person_has_only_so_many_certificates_that_one_change_can_revoke_them(network: Network) -> None:
+    world = network.world
+    await issue_client_certificate(world, network.root / "ann", "ann", "administrator")
+    record = UserCertificate(name="Bob", role="viewer", issued_at="", expires_s=int(world.now_s) + 10)
+    await world.put(*((f"{keys.USER}{number}", record) for number in range(MAX_CERTIFICATES)))
+    body = {"name": "bob", "role": "viewer", "certificate_request": pki.make_request(pki.make_key(), "bob").decode()}
+    async with network.client(network.root / "ann") as http:
+        assert "too_many_certificates" in (await http.post("/v1/users", json=body)).text
+        world.now_s += 10
+        assert (await http.post("/v1/users", json=body)).is_success, "it replaces one that has expired"
+        assert len(world.view.users) == MAX_CERTIFICATES + 1
+        assert (await http.post("/v1/users/bob/revoke")).is_success
+    assert len(world.view.users) == 1
 
 
 async def test_certificate_is_renewed_only_for_its_own_key(network: Network) -> None:

@@ -89,3 +89,14 @@ def test_expired_certificate_is_named_until_its_holder_has_a_valid_one(line: Com
     assert problem["remedy"].endswith("if not: quorate user revoke ann")
     give_proposed(line, problem["remedy"], tmp_path)
     assert problems(line) == []
+
+
+def test_password_without_a_role_keeps_the_role_of_the_person(line: CommandLine, tmp_path: Path) -> None:
+    (tmp_path / "secret").write_text("correct horse battery")
+    password = ("user", "password", "ann", "--password-file", "secret")
+    assert "add --role" in line.run(*password, status=2)
+    line.run("user", "certificate", "ann", "--role", "operator")
+    for given, expected in (((), "operator"), (("--role", "viewer"), "viewer"), ((), "viewer")):
+        line.run(*password, *given)
+        listed = json.loads(line.run("user", "list", "--json"))["users"]
+        assert [one["role"] for one in listed if one["access"] == "password"] == [expected]

@@ -9,9 +9,10 @@ import logging
 import pytest
 
 from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
+from quorate.model.line_limit import MAX_LINES, PERIOD_S
 from quorate.model.resources.properties import check_value
 from quorate.node.hardening import log as sentinel_log
-from quorate.node.log import LEVELS, LIBRARY_PERIOD_S, MAX_LIBRARY_LINES, RETRY_PERIOD_S, LibraryLog, ServiceLog
+from quorate.node.log import LEVELS, RETRY_PERIOD_S, LibraryLog, ServiceLog
 
 
 def lines(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
@@ -90,18 +91,18 @@ def record(text: str, error: BaseException | None = None) -> logging.LogRecord:
 def test_log_lines_of_libraries_are_limited_and_omitted_lines_are_counted(capsys: pytest.CaptureFixture[str]) -> None:
     now_s = 100.0
     library = LibraryLog(ServiceLog(), lambda: now_s)
-    for at in range(3 * MAX_LIBRARY_LINES):
+    for at in range(3 * MAX_LINES):
         library.handle(record(f"Invalid HTTP request {at}"))
-    now_s += LIBRARY_PERIOD_S
+    now_s += PERIOD_S
     library.handle(record("once more"))
     written = lines(capsys)
-    assert len(written) == MAX_LIBRARY_LINES + 1
+    assert len(written) == MAX_LINES + 1
     assert [written[0][name] for name in ("event", "detail", "level")] == [
         "library",
         "Invalid HTTP request 0",
         "warning",
     ]
-    assert written[-1]["left_out"] == 2 * MAX_LIBRARY_LINES
+    assert written[-1]["left_out"] == 2 * MAX_LINES
 
 
 def test_traceback_of_a_library_is_part_of_its_log_line(capsys: pytest.CaptureFixture[str]) -> None:

@@ -11,7 +11,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.api.server import ApiServer, ConsoleSocket
-from quorate.control.cluster.sessions import begin_session, hash_of
+from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import delete_group, group_offline, group_online
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.budgets import Budgets
@@ -32,7 +32,12 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             await made.assign(name, number)
             await run(made, lambda view, context, name=name: group_online(view, name, context))  # type: ignore[misc]
             await made.report_desired_states(name)
-        await run(made, lambda view, context: begin_session(view, hash_of(SESSION), "ann", "viewer", "", context))
+        await run(
+            made,
+            lambda view, _: begin_session(
+                view, hash_of(SESSION), new_session("ann", "viewer", "node 1", "", made.now_s)
+            ),
+        )
         server = ApiServer()
         assert not await server.start(made, None, (), None, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
         yield made

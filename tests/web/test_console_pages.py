@@ -258,6 +258,16 @@ async def test_signing_out_ends_the_session(browser: Browser) -> None:
     assert not browser.world.view.sessions
 
 
+async def test_cookie_works_only_at_the_address_from_which_the_person_has_signed_in(browser: Browser) -> None:
+    await browser.person("ann", "viewer")
+    await browser.sign_in("ann")
+    assert (await browser.http.get("/groups")).status_code == 200
+    cookie = browser.http.headers["cookie"]
+    async with browser.at("192.0.2.9") as thief:
+        for stolen in (cookie, f"{cookie}@127.0.0.1"):
+            assert (await thief.get("/groups", headers={"cookie": stolen})).status_code == 303
+
+
 async def test_viewer_sees_consequences_but_the_button_is_off(browser: Browser) -> None:
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")

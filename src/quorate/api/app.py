@@ -378,7 +378,8 @@ def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -
             return await endpoint(request)
         except Refused as refused:
             status = http_status(problem.code for problem in refused.problems)
-            if status == HTTPStatus.FORBIDDEN or pattern in _JOIN_PATHS:
+            is_logged = refused.problems[0].code == "sign_in_refused"  # with the address of the browser
+            if (status == HTTPStatus.FORBIDDEN and not is_logged) or pattern in _JOIN_PATHS:
                 _log_refusal(request, refused)
             return _problem_response(refused.problems, status)
         except TemporarilyRefused as problem:

@@ -40,6 +40,8 @@ class SignedIn(Value, frozen=True, kw_only=True):
     """When the session ends. Each use extends the session of an administrator."""
     source: str = ""
     """The address from which the person signed in."""
+    credential: str = ""
+    """The password, certificate or node that gave access. The session counts only as long as this does."""
 
 
 class SignInLink(Value, frozen=True, kw_only=True):
@@ -48,3 +50,5 @@ class SignInLink(Value, frozen=True, kw_only=True):
     name: str
     role: RoleName
     until_s: float
+    credential: str = ""
+    """The certificate or node that gave access, as in `SignedIn`."""

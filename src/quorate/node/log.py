@@ -19,6 +19,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final
 
+from quorate.model.line_limit import LineLimit
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
@@ -31,9 +32,6 @@ The log contains the lines of the chosen level and of all more severe levels.
 NORMAL: Final = 3
 """The normal `log_level` of a cluster. The values from 5 to 1 stand for the levels in `LEVELS`, 0 stands for none."""
 
-MAX_LIBRARY_LINES: Final = 10
-"""How many log lines one place in the code of a library may cause within `LIBRARY_PERIOD_S`."""
-LIBRARY_PERIOD_S: Final = 60.0
 RETRY_PERIOD_S: Final = 60.0
 
 
@@ -111,23 +109,15 @@ class LibraryLog(logging.Handler):
     def __init__(self, target: ServiceLog, now_s: Callable[[], float] = boot_time_s) -> None:
         super().__init__(logging.WARNING)
         self._target, self._now_s = target, now_s
-        self._written: dict[tuple[str, int], tuple[float, int]] = {}
-        """For each place in the code: when its present minute began, and how many messages it has caused since then."""
+        self._limit = LineLimit()
 
     @override
     def emit(self, record: logging.LogRecord) -> None:
         """Write a log message of a library, or only count it if the same place in the code has caused too many."""
-        place, now_s = (record.pathname, record.lineno), self._now_s()
-        since_s, lines = self._written.get(place, (now_s, 0))
-        left_out = 0
-        if now_s - since_s >= LIBRARY_PERIOD_S:
-            since_s, lines, left_out = now_s, 0, max(lines - MAX_LIBRARY_LINES, 0)
-        self._written[place] = since_s, lines + 1
-        if lines >= MAX_LIBRARY_LINES:
+        counted = self._limit.admit((record.pathname, record.lineno), self._now_s())
+        if counted is None:
             return
-        fields: dict[str, object] = {"logger": record.name, "detail": record.getMessage()}
-        if left_out:
-            fields["left_out"] = left_out
+        fields: dict[str, object] = {"logger": record.name, "detail": record.getMessage(), **counted}
         if record.exc_info:
             fields["traceback"] = logging.Formatter().formatException(record.exc_info)
         write = self._target.error if record.levelno >= logging.ERROR else self._target.warning

@@ -80,7 +80,7 @@ class SignInAnswer(Value, frozen=True, kw_only=True):
     """The answer to a person who has signed in."""
 
     session: str
-    """The text that identifies the session. Only the browser keeps it. Empty if nobody was signed in."""
+    """The text that identifies the session. Only the browser keeps its secret part. Empty if nobody was signed in."""
     name: str
     role: RoleName
     ends_s: float

@@ -50,7 +50,7 @@ from quorate.web.protection import SafeHeaders, comes_from_own_page, read_form
 from quorate.web.results import Results
 from quorate.web.screen import Screen
 from quorate.web.service import NotDone, Service, or_no_changes
-from quorate.web.signing_in import COOKIE, SigningIn
+from quorate.web.signing_in import SigningIn, session_of
 from quorate.web.views import Views
 from quorate.web.wizards import Wizards
 
@@ -157,7 +157,7 @@ class Console:
         """Return the endpoint of a page. People without a session are asked to sign in."""
 
         async def endpoint(request: Request) -> Response:
-            session = request.cookies.get(COOKIE, "")
+            session = session_of(request)
             if not session:
                 return await self._signing_in.ask(request)
             if changes and not await comes_from_own_page(request, session):

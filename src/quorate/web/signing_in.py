@@ -14,6 +14,7 @@ from quorate.schema.users import SignInRequest
 from quorate.web.protection import own_text, read_form, same_origin
 from quorate.web.screen import Screen
 from quorate.web.service import NotDone, Service
+from quorate.wire.console_connection import cookie_of, session_text
 
 COOKIE: Final = "__Host-quorate"
 
@@ -75,23 +76,22 @@ class SigningIn:
             return self._screen.render("refused.html", 403, problems=())
         form = await read_form(request)
         given = {field: form.get(field, "") for field in ("name", "password", "code")}
-        source = request.client.host if request.client is not None else ""
         back, typed = (
             form.get("back", ""),
             {name.removeprefix(TYPED): value for name, value in form.items() if name.startswith(TYPED)},
         )
-        own = request.cookies.get(COOKIE, "")
+        own = session_of(request)
         if form.get("elsewhere") and _is_own_path(back) and own and await self.is_known(own):
             return self._continue(own, back, typed)
         try:
-            answer = await self._service.sign_in(SignInRequest(source=source, only_look=False, **given))
+            answer = await self._service.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
         except NotDone as problem:
             shown = {"code": "", "name": given["name"], "back": back, "typed": typed}
             return self._screen.render("sign-in.html", problem.status, problems=problem.problems, **shown)
         response: Response = RedirectResponse(back if _is_own_path(back) else "/", 303)
         if typed and _is_own_path(back):
             response = self._continue(answer.session, back, typed)
-        response.set_cookie(COOKIE, answer.session, secure=True, httponly=True, samesite="strict", path="/")
+        response.set_cookie(COOKIE, cookie_of(answer.session), secure=True, httponly=True, samesite="strict", path="/")
         return response
 
     async def sign_out(self, request: Request, session: str) -> Response:
@@ -101,6 +101,16 @@ class SigningIn:
         response = RedirectResponse("/sign-in", 303)
         response.delete_cookie(COOKIE, secure=True, httponly=True, samesite="strict", path="/")
         return response
+
+
+def session_of(request: Request) -> str:
+    """Return the text of the browser's session, or an empty text if the browser has sent no cookie."""
+    cookie = request.cookies.get(COOKIE, "")
+    return session_text(cookie, _address_of(request)) if cookie else ""
+
+
+def _address_of(request: Request) -> str:
+    return request.client.host if request.client is not None else ""
 
 
 async def _typed(request: Request) -> dict[str, str]:

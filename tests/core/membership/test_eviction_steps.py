@@ -27,6 +27,7 @@ from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
 from quorate.model.records import Change, Delete, Position, Put, Unchanged
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.shared_keys import KeyChange
+from quorate.ports.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 
 AT = "2027-01-15T08:00:00.000Z"
 
@@ -115,6 +116,27 @@ def test_last_step_of_an_eviction_is_guarded_by_the_records_it_depends_on() -> N
     assert isinstance(last, Commit)
     guarded = {guard.key for guard in last.guards}
     assert guarded >= {keys.COORDINATOR, f"{keys.SPEC_NODE}3", f"{keys.INTENT_NODE}3", keys.member(3)}
+
+
+@pytest.mark.parametrize(("groups", "description"), [(MAX_TXN_OPS, ""), (400, "x" * 4000)], ids=["many", "large"])
+def test_every_step_of_an_eviction_fits_into_a_transaction_in_a_large_cluster(groups: int, description: str) -> None:
+    cluster = Cluster()
+    cluster.member(3, up=False)
+    asked(cluster)
+    voting(cluster, 3, 0)
+    for name in map(str, range(groups)):
+        cluster.put(
+            keys.SPEC_GROUP + name, GroupSpec(id=name, name=name, preferred_owners=(3, 1), description=description)
+        )
+    facts = [keys.fact_group(3, group) for group in cluster.view.groups]
+    while isinstance(made := next_eviction_step(cluster.view, 3, None, facts, AT, 1000.0), Commit):
+        assert max(len(made.writes), len(made.guards)) <= MAX_TXN_OPS
+        assert sum(len(write.value) for write in made.writes if isinstance(write, Put)) < MAX_REQUEST_BYTES
+        apply(cluster, made)
+        facts = sorted({*facts} - {write.key for write in made.writes})
+    assert 3 not in cluster.view.nodes
+    assert not facts
+    assert {known.record.preferred_owners for known in cluster.view.groups.values()} == {(1,)}
 
 
 def test_node_that_never_started_can_be_evicted() -> None:

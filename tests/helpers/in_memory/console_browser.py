@@ -14,6 +14,7 @@ import httpx2
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
+from starlette.types import ASGIApp
 
 from quorate.adapters.passwords import hash_password
 from quorate.api.identity import TlsPaths
@@ -46,8 +47,14 @@ class ListPage(NamedTuple):
 class Browser:
     """A browser, and the cluster that it looks at."""
 
-    def __init__(self, world: NodeInMemory, http: httpx2.AsyncClient) -> None:
-        self.world, self.http = world, http
+    def __init__(self, world: NodeInMemory, console: ASGIApp) -> None:
+        self.world, self._console = world, console
+        self.http = self.at("127.0.0.1")
+
+    def at(self, address: str) -> httpx2.AsyncClient:
+        """Return a client of the console on the machine with this address."""
+        transport = httpx2.ASGITransport(app=self._console, client=(address, 1))
+        return httpx2.AsyncClient(transport=transport, base_url="https://console")
 
     async def person(self, name: str, role: str) -> None:
         hashed = hash_password(PASSWORD)
@@ -108,7 +115,7 @@ async def browser(tmp_path: Path) -> AsyncIterator[Browser]:
         server, tls = ApiServer(), TlsPaths.in_folder(FilePaths(tmp_path).pki)
         assert not await server.start(world, None, (), tls, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
         async with Service(tmp_path / "console.sock") as service:
-            transport = httpx2.ASGITransport(app=Console(service).app())
-            async with httpx2.AsyncClient(transport=transport, base_url="https://console") as http:
-                yield Browser(world, http)
+            made = Browser(world, Console(service).app())
+            async with made.http:
+                yield made
         await server.stop()

@@ -125,7 +125,6 @@ def revoke_user(session: Session, name: str) -> None:
 @click.option(
     "--role",
     type=click.Choice(["viewer", "operator", "administrator"]),
-    default="",
     help="What the person may do, as for `quorate user certificate`. Default: the role that the person has already.",
 )
 @click.option(
@@ -135,7 +134,7 @@ def revoke_user(session: Session, name: str) -> None:
     help="Read the password from this file. `-`: standard input, also if it is no terminal.",
 )
 @changes
-def password(session: Session, name: str, role: str, password_file: str | None) -> None:
+def password(session: Session, name: str, role: str | None, password_file: str | None) -> None:
     r"""Set a password for the web console.
 
     The password needs at least 12 characters. All present sessions of the person end.
@@ -152,7 +151,7 @@ def password(session: Session, name: str, role: str, password_file: str | None) 
         if path is not None
         else ask("Password", "--password-file", is_secret=True, twice=True)
     )
-    body = PasswordRequest(password=given, role=role)
+    body = PasswordRequest(password=given, role=role or "")
     session.finish(session.change("PUT", "users", name, "password", body=body), "has a new password")
 
 

@@ -1,11 +1,16 @@
 """Set passwords, and begin and end the sessions of people who use the console.
 
 Every node has all sessions in its replica, so a person stays signed in if the cluster's address moves to another node.
+
+Each session and link names its credential: the password, certificate or node that gave access. It counts only as long
+as the credential does. So no transaction has to delete all sessions of a person (decision 0224).
 """
 
 from __future__ import annotations
 
 import hashlib
+import itertools
+from collections.abc import Mapping
 from typing import Final, get_args
 
 from quorate.control.execution.access import Caller, Role
@@ -16,16 +21,20 @@ from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.problems import Refused, error
+from quorate.model.problems import Refused, error, quoted
 from quorate.model.records import Write, guard
 from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S, Password, SignedIn, SignInLink
-from quorate.model.users import RoleName
+from quorate.model.users import RoleName, UserCertificate
 from quorate.schema.users import SessionList, SessionView
 
 SHOWN_CHARACTERS: Final = 12
 """The beginning of a session's hash, which people use as its id."""
 EXTEND_S: Final = 300.0
 """A session is extended at most this often, because each extension is a write."""
+MAX_SESSIONS: Final = 20
+"""The largest number of sessions of one person. A further session ends the oldest one."""
+MAX_DELETIONS: Final = 100
+"""The largest number of sessions, and also of links, that one transaction deletes. Later ones delete the rest."""
 
 
 def hash_of(secret: str) -> str:
@@ -33,17 +42,54 @@ def hash_of(secret: str) -> str:
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
+def password_credential(password: Password) -> str:
+    """Return the credential of a password. Each new password has another one, because its hash has another salt."""
+    return f"password {hash_of(password.hash)}"
+
+
+def _certificate_credential(key: str, certificate: UserCertificate) -> str:
+    return f"certificate {key} {certificate.role} {certificate.issued_at}"  # a renewal changes none of these
+
+
+def _node_credential(node: int) -> str:
+    return f"node {node}"  # root on this node; no other node ever gets this number
+
+
+def valid_credentials(view: ClusterView, now_s: float) -> set[str]:
+    """Return the credentials that give access now."""
+    return {
+        *(password_credential(known.record) for known in view.passwords.values()),
+        *(_certificate_credential(key, one.record) for key, one in view.users.items() if one.record.expires_s > now_s),
+        *map(_node_credential, view.nodes),
+    }
+
+
+def _credential_of(view: ClusterView, caller: Caller, own_node: int) -> str:
+    """Return what gives the caller access. Return an empty text if the caller's certificate was revoked meanwhile."""
+    if not caller.key:
+        return caller.credential or _node_credential(own_node)
+    if caller.key in view.users:
+        return _certificate_credential(caller.key, view.users[caller.key].record)
+    return next((_node_credential(node) for node, one in view.nodes.items() if one.record.public_key == caller.key), "")
+
+
+def _counts(record: SignedIn | SignInLink, valid: set[str], now_s: float) -> bool:
+    return record.until_s >= now_s and record.credential in valid
+
+
 def set_password(
     view: ClusterView, name: str, role: str, hashed: str, change_context: ChangeContext
 ) -> Change[ChangeResult]:
     """Give a person a password and a role for the console. All sessions of the person end.
 
-    Without a role, the person keeps the present one.
+    Without a role, the person keeps that of the present password, or that of the certificates if all have the same.
     """
     problems, present = name_problems(name, "name"), view.passwords.get(name.casefold())
-    if not role and present is not None:
-        role = present.record.role
-    if role not in get_args(RoleName):
+    if not role:
+        role = present.record.role if present is not None else _role_of_certificates(view, name, change_context.at_s)
+    if not role:
+        problems.append(error("role_needed", where="role", name=quoted(name)))
+    elif role not in get_args(RoleName):
         problems.append(unknown_input("role", role, get_args(RoleName), "role"))
     if problems:
         raise Refused(problems)
@@ -58,37 +104,38 @@ def set_password(
     return audited(change, change_context, "set password", "user", role)
 
 
-def begin_session(
-    view: ClusterView,
-    session: str,
-    name: str,
-    role: RoleName,
-    source: str,
-    change_context: ChangeContext,
-    password: Known[Password] | None = None,
-) -> Change[SignedIn]:
+def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
+    """Return the role of a person's valid certificates. Return an empty text if there is not exactly one such role."""
+    valid = (known.record for known in view.users.values() if known.record.expires_s > now_s)
+    roles = {record.role for record in valid if record.name.casefold() == name.casefold()}
+    return roles.pop() if len(roles) == 1 else ""
+
+
+def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[SignedIn]:
     """Sign a person in. `session` is the hash of the session's text.
 
-    `password` is the record that was checked. Raises Refused if it has changed meanwhile.
+    Raises Refused if the credential gives no access any more. The change also deletes some sessions that have ended.
     """
-    key = keys.PASSWORD + name.casefold()
-    if password is not None and view.passwords.get(name.casefold()) != password:
+    valid = valid_credentials(view, record.began_s)
+    if record.credential not in valid:
         raise Refused([error("sign_in_refused", where="password")])
-    guards = () if password is None else (guard(key, password),)
-    record = new_session(name, role, source, change_context.at_s)
-    writes = [put(keys.SESSION + session, record)]
-    expired = (own for own, known in view.sessions.items() if known.record.until_s < change_context.at_s)
-    return Change(
-        (guard(keys.SESSION + session, None), *guards),
-        (*writes, *(delete(keys.SESSION + one) for one in expired)),
-        record,
-    )
+    unneeded = unneeded_sessions({own: known.record for own, known in view.sessions.items()}, record, valid)
+    writes = (put(keys.SESSION + session, record), *(delete(keys.SESSION + own) for own in unneeded[:MAX_DELETIONS]))
+    return Change((guard(keys.SESSION + session, None),), writes, record)
 
 
-def new_session(name: str, role: RoleName, source: str, now_s: float) -> SignedIn:
+def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: set[str]) -> list[str]:
+    """Return the sessions to delete when `new` begins: first the person's oldest ones, then those that have ended."""
+    ended = {own for own, record in present.items() if not _counts(record, valid, new.began_s)}
+    same = [own for own, record in present.items() if own not in ended and _is_of(record, new.name)]
+    same.sort(key=lambda own: -present[own].began_s)
+    return [*same[MAX_SESSIONS - 1 :], *sorted(ended)]
+
+
+def new_session(name: str, role: RoleName, credential: str, source: str, now_s: float) -> SignedIn:
     """Return the record of a session that begins now."""
     lasts_s = IDLE_S if role == "administrator" else SESSION_S
-    return SignedIn(name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source)
+    return SignedIn(name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source, credential=credential)
 
 
 def extended(session: SignedIn, now_s: float) -> SignedIn | None:
@@ -99,25 +146,30 @@ def extended(session: SignedIn, now_s: float) -> SignedIn | None:
     return replace(session, until_s=until_s)
 
 
-def make_link(view: ClusterView, caller: Caller, code: str, change_context: ChangeContext) -> Change[SignInLink]:
+def make_link(
+    view: ClusterView, caller: Caller, own_node: int, code: str, change_context: ChangeContext
+) -> Change[SignInLink]:
     """Make a link with which the caller can sign in once. `code` is the hash of the code in the link.
 
-    Former links of the caller, and all links that do not work any more, are deleted.
+    Former links of the caller, and links that have expired, are deleted.
     """
     role = next(one for one in get_args(RoleName) if one == caller.role.name.lower())
-    record = SignInLink(name=caller.name, role=role, until_s=change_context.at_s + LINK_S)
-    former = (
-        delete(keys.SIGN_IN_LINK + own)
-        for own, known in view.sign_in_links.items()
-        if known.record.until_s < change_context.at_s or known.record.name == caller.name
+    now_s, credential = change_context.at_s, _credential_of(view, caller, own_node)
+    record = SignInLink(name=caller.name, role=role, until_s=now_s + LINK_S, credential=credential)
+    links = {own: known.record for own, known in view.sign_in_links.items()}
+    former = [own for own, link in links.items() if link.name == caller.name]
+    former += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
+    writes = (
+        put(keys.SIGN_IN_LINK + code, record),
+        *(delete(keys.SIGN_IN_LINK + own) for own in former[:MAX_DELETIONS]),
     )
-    return Change((guard(keys.SIGN_IN_LINK + code, None),), (put(keys.SIGN_IN_LINK + code, record), *former), record)
+    return Change((guard(keys.SIGN_IN_LINK + code, None),), writes, record)
 
 
 def valid_link(view: ClusterView, code: str, now_s: float) -> Known[SignInLink]:
     """Return a link that still works. `code` is the hash of its code. Raises Refused if there is none."""
     known = view.sign_in_links.get(code)
-    if known is None or known.record.until_s < now_s:
+    if known is None or not _counts(known.record, valid_credentials(view, now_s), now_s):
         raise Refused([error("link_used_up", where="code")])
     return known
 
@@ -127,16 +179,18 @@ def redeem_link(
 ) -> Change[SignedIn]:
     """Sign the owner of a link in. The link then works no more. Raises Refused."""
     known = valid_link(view, code, change_context.at_s)
-    begun = begin_session(view, session, known.record.name, known.record.role, source, change_context)
-    key = keys.SIGN_IN_LINK + code
+    link, key = known.record, keys.SIGN_IN_LINK + code
+    begun = begin_session(
+        view, session, new_session(link.name, link.role, link.credential, source, change_context.at_s)
+    )
     return Change((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.answer)
 
 
-def caller_of_session(known: SignedIn | None, now_s: float) -> Caller | None:
+def caller_of_session(view: ClusterView, known: SignedIn | None, now_s: float) -> Caller | None:
     """Return the person of a session, or None if there is no such session any more."""
-    if known is None or known.until_s < now_s:
+    if known is None or not _counts(known, valid_credentials(view, now_s), now_s):
         return None
-    return Caller(known.name, Role[known.role.upper()])
+    return Caller(known.name, Role[known.role.upper()], credential=known.credential)
 
 
 def end_session(view: ClusterView, own: str, change_context: ChangeContext) -> Change[ChangeResult]:
@@ -153,6 +207,7 @@ def end_session(view: ClusterView, own: str, change_context: ChangeContext) -> C
 def list_sessions(context: ReadContext) -> SessionList:
     """Return all sessions that have not ended, the newest first."""
     now_s = context.wall_time_s()
+    valid = valid_credentials(context.view, now_s)
     known: list[tuple[str, Known[SignedIn]]] = sorted(
         context.view.sessions.items(), key=lambda item: -item[1].record.began_s
     )
@@ -167,16 +222,16 @@ def list_sessions(context: ReadContext) -> SessionList:
                 ends_at=utc_text(one.record.until_s),
             )
             for own, one in known
-            if one.record.until_s >= now_s
+            if _counts(one.record, valid, now_s)
         )
     )
 
 
 def end_access(view: ClusterView, name: str) -> list[Write]:
-    """Return the writes that end all sessions and links of a person."""
+    """Return the writes that delete the sessions and links of a person, but at most `MAX_DELETIONS` of each."""
     sessions = (keys.SESSION + own for own, known in view.sessions.items() if _is_of(known.record, name))
     links = (keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _is_of(known.record, name))
-    return [delete(key) for key in (*sessions, *links)]
+    return [delete(key) for found in (sessions, links) for key in itertools.islice(found, MAX_DELETIONS)]
 
 
 def _is_of(record: SignedIn | SignInLink, name: str) -> bool:

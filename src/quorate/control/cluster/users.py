@@ -37,6 +37,8 @@ from quorate.schema.users import UserCertificateRequest, UserList, UserView
 
 WARN_DAYS: Final = 30
 DAY_S: Final = 86_400
+MAX_CERTIFICATES: Final = 100
+"""The largest number of certificates of one person, so that one transaction can always revoke all of them."""
 
 
 def issue_certificate(
@@ -44,9 +46,18 @@ def issue_certificate(
 ) -> Change[UserCertificate]:
     """Let a person use the API with a new certificate.
 
-    `key_hash` is the hash of the public key in the certificate request, or None if the request cannot be read.
+    `key_hash` is the hash of the public key in the certificate request, or None if the request cannot be read. If the
+    person has the largest number of certificates, the new one replaces one that has expired.
     """
     problems = name_problems(request.name, "name")
+    present = {
+        key: one.record for key, one in view.users.items() if one.record.name.casefold() == request.name.casefold()
+    }
+    replaced = list[str]()
+    if len(present) >= MAX_CERTIFICATES:
+        replaced = [key for key, record in present.items() if record.expires_s <= change_context.at_s][:1]
+        if not replaced:
+            problems.append(error("too_many_certificates", where="name", name=request.name, most=MAX_CERTIFICATES))
     if request.role not in get_args(RoleName):
         problems.append(unknown_input("role", request.role, get_args(RoleName), "role"))
     if not 1 <= request.days <= MAX_DAYS:
@@ -66,7 +77,7 @@ def issue_certificate(
         author=change_context.author,
     )
     key = keys.USER + key_hash
-    change = Change((guard(key, None),), (put(key, record),), record)
+    change = Change((guard(key, None),), (put(key, record), *(delete(keys.USER + own) for own in replaced)), record)
     return with_audit_record(
         change,
         change_context,
@@ -107,7 +118,8 @@ def renew_certificate(
 def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Revoke all certificates of a person, delete the person's password, and end all sessions in the console.
 
-    The person loses access at once, even on connections that are open.
+    The person loses access at once, even on connections that are open. Sessions end with their credential, also those
+    that this change does not delete.
     """
     folded = name.casefold()
     certificates = {keys.USER + key: known for key, known in sorted(view.users.items())}

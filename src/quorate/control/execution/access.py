@@ -43,6 +43,8 @@ class Caller(LocalValue):
 
     `key` is empty if the request came over the Unix socket of this machine.
     """
+    credential: str = ""
+    """What gave access to the caller's session in the console. Empty if the request does not come from a session."""
 
 
 UNKNOWN_CALLER = Caller("", Role.NOBODY)

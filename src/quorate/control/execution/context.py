@@ -107,7 +107,7 @@ class Context(ReadContext, Protocol):
     async def check_node(self, question: NodeQuestion) -> NodeAnswer | None:
         """Ask a resource type if this node has what a new resource needs. Return None if there is no answer in time."""
 
-    def note(self, level: Literal["info", "trace"], event: str, **fields: object) -> None:
+    def note(self, level: Literal["warning", "info", "trace"], event: str, **fields: object) -> None:
         """Write a line into the log of this node."""
 
     async def describe_machine(self) -> MachineDescription:

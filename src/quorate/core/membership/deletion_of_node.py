@@ -1,19 +1,25 @@
 """Delete the records of an evicted node: everything that the cluster database knows about the node (decision 0040).
 
-One transaction deletes the node's own records and removes the node from the lists of owners. It also begins the
-replacement of the keys that all nodes share, because the evicted machine still has them.
+The last transaction deletes the node's own records. It also begins the replacement of the keys that all nodes share,
+because the evicted machine still has them. The node's facts and its entries in lists of owners grow with the cluster.
+If they do not fit into this transaction, earlier ones remove them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import EvictedNode, Eviction, NodeSpec
-from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
+from quorate.model.records import Delete, Guard, Put, Write, guard
 from quorate.model.shared_keys import next_replacement
+
+MAX_TRACES: Final = 500
+MAX_TRACE_BYTES: Final = 512 << 10
+"""One transaction removes at most so many facts and entries, with about so many bytes. The database allows more."""
 
 
 def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:
@@ -31,12 +37,42 @@ def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> Ev
     )
 
 
-def deletion_of_node(
-    view: ClusterView, spec: NodeSpec, evicted: EvictedNode, facts: Sequence[str], guards: list[Guard]
-) -> list[Write]:
-    """Return all writes that delete the node from the database, and add guards for the records that they change."""
+def removal_of_traces(
+    view: ClusterView, node: int, facts: Sequence[str], guards: list[Guard]
+) -> tuple[list[Write], bool]:
+    """Return writes that delete facts of the node and remove it from lists of owners, and add their guards.
+
+    The second value is False if there are more than fit into one transaction.
+    """
+    writes, size = list[Write](), 0
+    for write, unchanged in _traces(view, node, facts):
+        if len(writes) >= MAX_TRACES or size >= MAX_TRACE_BYTES:
+            return writes, False
+        writes.append(write)
+        guards += unchanged
+        size += len(write.value) if isinstance(write, Put) else 0
+    return writes, True
+
+
+def _traces(view: ClusterView, node: int, facts: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
+    for group, group_known in view.groups.items():
+        if node in group_known.record.preferred_owners:
+            key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
+            yield Put(key, encode(replace(group_known.record, preferred_owners=left))), (guard(key, group_known),)
+    for resource, known in view.resources.items():
+        owners = known.record.possible_owners
+        if node in owners and owners != (node,):  # an empty list would allow every node, so the last owner stays
+            key, left = keys.SPEC_RESOURCE + resource, tuple(n for n in owners if n != node)
+            yield Put(key, encode(replace(known.record, possible_owners=left))), (guard(key, known),)
+    for key in facts:
+        yield Delete(key), ()
+
+
+def deletion_of_node(view: ClusterView, spec: NodeSpec, evicted: EvictedNode, guards: list[Guard]) -> list[Write]:
+    """Return the writes that delete the node's own records, and add guards for the records that they change."""
     node, begun = spec.node, view.key_change
-    writes: list[Write] = [
+    guards.append(guard(keys.KEY_CHANGE, begun))
+    return [
         Put(f"{keys.EVICTED}{node}", encode(evicted)),
         Delete(f"{keys.SPEC_NODE}{node}"),
         Delete(keys.name("node", spec.name)),
@@ -45,20 +81,5 @@ def deletion_of_node(
         Delete(keys.join(node)),
         Delete(f"{keys.NODE_FAILURES}{node}"),
         Delete(keys.fencing(node)),
-        *(Delete(key) for key in facts),
         Put(keys.KEY_CHANGE, encode(next_replacement(begun.record if begun is not None else None))),
     ]
-    guards.append(guard(keys.KEY_CHANGE, begun))
-    for group, group_known in view.groups.items():
-        if node in group_known.record.preferred_owners:
-            left = tuple(n for n in group_known.record.preferred_owners if n != node)
-            guards.append(Unchanged(keys.SPEC_GROUP + group, group_known.revision))
-            writes.append(Put(keys.SPEC_GROUP + group, encode(replace(group_known.record, preferred_owners=left))))
-    for resource, resource_known in view.resources.items():
-        owners = resource_known.record.possible_owners
-        if node in owners and owners != (node,):  # an empty list would allow every node, so the last owner stays
-            left = tuple(n for n in owners if n != node)
-            guards.append(Unchanged(keys.SPEC_RESOURCE + resource, resource_known.revision))
-            changed = replace(resource_known.record, possible_owners=left)
-            writes.append(Put(keys.SPEC_RESOURCE + resource, encode(changed)))
-    return writes

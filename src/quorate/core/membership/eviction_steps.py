@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import groups_that_need_proof
-from quorate.core.membership.deletion_of_node import deletion_of_node, evicted_node
+from quorate.core.membership.deletion_of_node import deletion_of_node, evicted_node, removal_of_traces
 from quorate.core.placement.choose import place
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_go_on_alone
 from quorate.core.quorum.votes import has_majority, majority_of
@@ -121,8 +121,10 @@ def next_eviction_step(
     ]
     eviction = intent.record.eviction
     if member is None and not spec.votes and not spec.vote_pending:
-        evicted = evicted_node(eviction, spec, at, at_s)
-        return Commit(tuple(guards), tuple(deletion_of_node(view, spec, evicted, facts, guards)), removes=True)
+        writes, is_last = removal_of_traces(view, node, facts, guards)
+        if is_last:
+            writes += deletion_of_node(view, spec, evicted_node(eviction, spec, at, at_s), guards)
+        return Commit(tuple(guards), tuple(writes), removes=is_last)
     if member is not None and eviction.member != f"{member:x}":
         # The evicted machine keeps a folder that is named after the id of its database member.
         asked = replace(intent.record, eviction=replace(eviction, member=f"{member:x}"))

@@ -26,6 +26,17 @@ PROBLEMS: Final[Messages] = {
         cause="Short passwords can be guessed.",
         remedy="choose a longer password, for example several words",
     ),
+    "role_needed": Message(
+        "the role of {name} is not clear",
+        cause="Without a role, a person keeps that of the present password or certificates. But this person is new, or "
+        "has certificates with different roles.",
+        remedy="add --role viewer, --role operator or --role administrator",
+    ),
+    "too_many_certificates": Message(
+        "{name} has {most} valid certificates already",
+        cause="The number is limited, so that one transaction can always revoke all certificates of a person.",
+        remedy="choose another name, or revoke the present certificates: quorate user revoke {name}",
+    ),
     "sign_in_delayed": Message(
         "too many wrong passwords came from this address",
         cause="Each further wrong password makes the wait longer, so that nobody can try many passwords.",

@@ -96,9 +96,9 @@ class ApiContext:
         """The changes of the replica, for code that waits for a change."""
         return self.events
 
-    def note(self, level: Literal["info", "trace"], event: str, **fields: object) -> None:
+    def note(self, level: Literal["warning", "info", "trace"], event: str, **fields: object) -> None:
         """Write a line into the log of this node."""
-        (log.info if level == "info" else log.trace)(event, **fields)
+        {"warning": log.warning, "info": log.info, "trace": log.trace}[level](event, **fields)
 
     async def describe_machine(self) -> MachineDescription:
         """Return facts about the machine of this node."""
