@@ -40,7 +40,7 @@ def is_noticed(before: Result, after: Result) -> bool:
 def test_the_usual_configurations_have_no_part_that_is_left_out() -> None:
     """Otherwise, the other tests could not see what happens inside this part."""
     differences = {"secret", "domain", "postgresql", "redis", "replicated_agent", "apart", "group_order", "alert_data"}
-    assert from_pacemaker(USUAL_CIB).codes == differences
+    assert from_pacemaker(USUAL_CIB).codes == differences | {"mount_options"}
     assert Result.of(import_keepalived(USUAL_KEEPALIVED, "it")).codes == {"priorities", "check", "majority"}
 
 

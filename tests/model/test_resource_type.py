@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quorate.model.problems import Refused
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import (
     Characteristic,
@@ -22,7 +23,12 @@ MANIFEST = Manifest(
     characteristics=0x80,
     properties=(
         PropertyDefinition(
-            name="path", kind=PropertyKind.STRING, form=PropertyForm.ABSOLUTE_PATH, required=True, words="p"
+            name="path",
+            kind=PropertyKind.STRING,
+            form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.USER_ONLY,
+            required=True,
+            words="p",
         ),
         PropertyDefinition(
             name="count", kind=PropertyKind.INTEGER, default=3, minimum=1, maximum=5, unit="s", words="c"

@@ -15,7 +15,7 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd, require_root
 from real_nodes.real_processes import wait_until
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState
+from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, State
 
 pytestmark = pytest.mark.root
 
@@ -147,6 +147,31 @@ def test_end_of_a_container_is_a_failure_with_its_exit_code(host: HostUnderTest,
     service.send(opened(archive, "sleep 0.5; exit 7"), Online("r", 1))
     service.state(ReportedState.ONLINE)
     assert "exit code 7" in service.state(ReportedState.FAILED).detail
+
+
+def test_user_who_owns_a_folder_above_a_volume_cannot_give_the_container_another_folder(
+    host: HostUnderTest, archive: Path, folder: Path
+) -> None:
+    system, home = folder / "system", folder / "home"
+    system.mkdir()
+    home.mkdir()
+    shutil.chown(home, "nobody")
+    (home / "www").symlink_to(system)
+    service = host.connect()
+    service.send(opened(archive, "echo > /data/planted", volumes=[f"{home}/www:/data"]), Online("r", 1))
+    end = service.until(
+        lambda one: isinstance(one, State) and one.state in {ReportedState.FAILED, ReportedState.CANNOT_HERE}
+    )
+    assert not (system / "planted").exists()
+    assert f"volumes is not safe: user nobody can change the folder {home};" in str(end)
+
+
+def test_archive_that_a_user_can_replace_is_not_imported(host: HostUnderTest, archive: Path, folder: Path) -> None:
+    shutil.chown(shutil.copy(archive, folder / "upload"), "nobody")
+    service = host.connect()
+    service.send(opened(folder / "upload", WAITS), Prepare("r"), Online("r", 1))
+    assert "archive is not safe: user nobody can change" in service.state(ReportedState.CANNOT_HERE).detail
+    assert not (folder / "images").exists()
 
 
 def test_options_that_the_cluster_decides_about_are_refused(host: HostUnderTest, archive: Path) -> None:

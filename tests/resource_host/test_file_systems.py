@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import os
 import selectors
+import signal
 import subprocess
 import sys
 import time
@@ -171,6 +173,52 @@ def test_mount_point_may_be_a_link_of_root_but_not_of_another_user(
         service.state(ReportedState.FAILED, wait_s=0.3)
     service.send(Offline("r", 2))
     service.state(ReportedState.OFFLINE)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_user_who_renames_a_folder_above_the_mount_gets_no_mount_on_the_system(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    system, home = tmp_path / "system", tmp_path / "home"
+    (home / "app").mkdir(parents=True)
+    os.chown(home, NOBODY, NOBODY)
+    mount("--mkdir", "-t", "tmpfs", "system", system / "data")
+    try:
+        bring_online(service, replace(opened(disk, home / "app/data"), looks_alive_poll_interval_ms=10))
+        (home / "app").rename(home / "moved")
+        (home / "app").symlink_to(system)
+        os.lchown(home / "app", NOBODY, NOBODY)
+        assert "is not mounted on" in service.state(ReportedState.FAILED).detail
+        service.send(Online("r", 2))
+        service.state(ReportedState.STARTING)
+        assert "app is a symbolic link of user nobody" in service.state(ReportedState.FAILED).detail
+        assert file_systems.is_released(disk[0])
+        assert mount_of(system / "data").source == "system"
+    finally:
+        subprocess.run(("umount", system / "data"), check=False)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_setuid_programs_and_devices_work_only_if_the_options_allow_them(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    point, both = tmp_path / "data", {"nosuid", "nodev"}
+    for token, (options, wanted) in enumerate((("", both), ("defaults", both), ("suid,noatime", {"nodev"})), 1):
+        bring_online(service, opened(disk, point, options=options), token)
+        assert mount_of(point).options & both == wanted
+        service.send(Offline("r", token))
+        service.state(ReportedState.OFFLINE)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_process_that_has_the_number_of_a_former_holder_gets_no_signal(disk: tuple[str, str], tmp_path: Path) -> None:
+    mount("--mkdir", disk[0], tmp_path / "data")
+    with writer(tmp_path / "data") as program, writer(tmp_path) as other:
+        (holder,) = file_systems.holders(mount_of(tmp_path / "data"))
+        dataclasses.replace(holder, pid=other.pid).send(signal.SIGKILL)
+        holder.send(signal.SIGKILL)
+        other.terminate()
+        assert (program.wait(), other.wait()) == (-signal.SIGKILL, -signal.SIGTERM)
 
 
 def test_unmount_does_not_follow_a_link_that_has_replaced_a_folder_above_the_mount(tmp_path: Path) -> None:

@@ -59,6 +59,7 @@ async def test_program_must_be_an_executable_file_and_its_user_must_exist(tmp_pa
     assert await results("generic_application", **asked) == {
         "program_installed": (False, ""),
         "user_exists": (True, ""),
+        "path_safe": (True, ""),
     }
     program.touch()
     found = await results("generic_application", **asked)
@@ -78,11 +79,13 @@ async def test_mount_point_may_be_missing_but_must_not_hide_files(tmp_path: Path
     assert await results("file_system", **asked) == {
         "disk_exists": (False, "this node cannot use /dev/disk/by-id/none: No such file or directory"),
         "mount_point_usable": (True, ""),
+        "path_safe": (True, ""),
     }
     (tmp_path / "data").mkdir()
     (tmp_path / "data/file").touch()
     found = await results("file_system", **{**asked, "device": "server:/folder", "file_system": "nfs"})
-    assert found == {"mount_point_usable": (False, "it contains files, which the file system would hide")}
+    assert found["mount_point_usable"] == (False, "it contains files, which the file system would hide")
+    assert "disk_exists" not in found
     assert not (await results("file_system", **{**asked, "mount_point": str(tmp_path / "data/file")}))[
         "mount_point_usable"
     ][0]

@@ -157,7 +157,7 @@ def test_code_that_others_can_change_is_refused(folder: Path) -> None:
     path = folder / "static_site.py"
     path.write_text(example())
     path.chmod(0o666)
-    assert "other users than root can change" in InstalledTypes().why_unusable("static_site")
+    assert "must not run as root, because" in InstalledTypes().why_unusable("static_site")
     path.unlink()
     os.mkfifo(path)
     assert "not a regular file" in InstalledTypes().why_unusable("static_site")

@@ -200,7 +200,7 @@ def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node)
     for number, (name, remedy) in enumerate(refusals.items()):
         assert remedy in node.refusal(node.nfs(f"r{number}", folder=str(node.disk / name)))
     node.disk.chmod(0o777)
-    assert "chmod go-w" in node.refusal(node.nfs("open"))
+    assert "let only root change it" in node.refusal(node.nfs("open"))
 
 
 @pytest.mark.root
@@ -236,3 +236,11 @@ def test_value_that_would_add_settings_to_the_server_is_refused(name: str, value
             assert [problem.code for problem in problems if problem.where == f"properties.{name}"] == ["property_form"]
             found += 1
     assert found
+
+
+@pytest.mark.root
+def test_folder_that_a_user_could_replace_by_a_link_after_the_start_is_not_shared(node: Node) -> None:
+    """Samba follows the path again for each client."""
+    (node.folder / "inner").mkdir()
+    refusal = node.refusal(node.samba(folder=str(node.folder / "inner")))
+    assert f"folder is not safe: every user can change the folder {node.folder};" in refusal

@@ -94,6 +94,17 @@ async def test_script_is_recognised_although_its_interpreter_runs_it(tmp_path: P
         assert found.answer == f"process {process.pid} (server)"
 
 
+async def test_program_of_root_that_only_reads_the_script_is_not_ended(tmp_path: Path) -> None:
+    """An ordinary user who can write the PID file can name any process there."""
+    script, path = tmp_path / "server", tmp_path / "server.pid"
+    script.touch(0o755)
+    properties: dict[str, PropertyValue] = {"command_line": str(script), "user": "root", "pid_file": str(path)}
+    with running(path, "tail", "-f", str(script)) as reader:
+        found = await run_calls(GenericApplication, properties, World(), "open", "end_found")
+        assert reader.poll() is None
+        assert isinstance(found.problem, CannotComeOnlineHere)
+
+
 async def test_process_is_recognised_only_if_it_runs_in_the_same_working_folder(tmp_path: Path) -> None:
     script, path = tmp_path / "worker.py", tmp_path / "worker.pid"
     script.write_text("import signal; signal.pause()")

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from typing import Final
 from urllib.parse import urlsplit
 
+from quorate.files.path_rights import RUN_REMEDY, command_problem
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import encode
 from quorate.ports.alerts import AlertMessage
@@ -108,6 +109,8 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
         account = pwd.getpwnam(receiver.user)
     except KeyError:
         return f"this node has no user {receiver.user}"
+    if account.pw_uid == 0 and (reason := await in_thread(command_problem, (receiver.target,))):
+        return f"{receiver.target} must not run as root, because {reason}; {RUN_REMEDY}"
     owner = {"user": account.pw_uid, "group": account.pw_gid, "extra_groups": ()} if os.geteuid() == 0 else {}
     try:
         process = await asyncio.create_subprocess_exec(

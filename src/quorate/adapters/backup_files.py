@@ -110,6 +110,7 @@ def remove_old_backups(folder: Path, cluster_id: str, keep: int, now_s: float) -
     surplus = sorted(whole)[: max(0, len(whole) - keep)]
     removed += [folder / name for _, _, name in surplus]
     for path in removed:
-        with contextlib.suppress(FileNotFoundError):  # in a shared folder another node may have removed the file
-            path.unlink()
+        # In a shared folder, another node may have removed the file.
+        with contextlib.suppress(FileNotFoundError), locate_file(str(path), follow=False) as location:
+            os.unlink(location.name, dir_fd=location.folder)
     return tuple(removed)

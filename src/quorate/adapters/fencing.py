@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, quote_plus
 
+from quorate.files.path_rights import command_problem
 from quorate.model.fencing import is_agent
 from quorate.ports.fencing import AgentAnswer
 
@@ -50,6 +51,8 @@ class InstalledAgents:
         if not is_agent(agent):  # the name comes from the database, and this process is root
             return AgentAnswer(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._folder / agent
+        if reason := command_problem((str(program),)):
+            return AgentAnswer(None, f"{program} must not run as root, because {reason}")
         try:
             process = await asyncio.create_subprocess_exec(
                 str(program),

@@ -61,6 +61,17 @@ class Holder:
 
     pid: int
     program: str
+    mount_number: int
+
+    def send(self, signal_number: int) -> None:
+        """Send a signal to the process if it still uses the mount. A later process with the same id gets none."""
+        with contextlib.suppress(ProcessLookupError):
+            handle = os.pidfd_open(self.pid)
+            try:
+                if _uses(Path(f"/proc/{self.pid}"), self.mount_number):
+                    signal.pidfd_send_signal(handle, signal_number)
+            finally:
+                os.close(handle)
 
 
 def real_path(device: str) -> str:
@@ -181,7 +192,8 @@ def flush_device(device: str, number: int) -> None:
 
 def holders(mount: Mount) -> list[Holder]:
     """Return the processes that use exactly this mount."""
-    return [Holder(int(process.name), _program(process)) for process in _processes() if _uses(process, mount.number)]
+    found = (process for process in _processes() if _uses(process, mount.number))
+    return [Holder(int(process.name), _program(process), mount.number) for process in found]
 
 
 def _processes() -> Iterator[Path]:
@@ -279,8 +291,7 @@ def end_network_file_system(source: str) -> int:
 def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
     for mount in with_inner_mounts(mounts):
         for holder in holders(mount):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(holder.pid, signal.SIGKILL)
+            holder.send(signal.SIGKILL)
     unmount_all(mounts, force=force)
 
 

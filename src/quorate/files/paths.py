@@ -4,7 +4,7 @@ Quorate runs as root and opens paths from properties of resources. A part of suc
 ordinary users can change. If such a user put a link there, root would read or write another file. Therefore this module
 follows a path folder by folder, and opens each folder from the folder before it. A link is followed only if root owns
 the link and only root can change the folders on the way. `/var/run` is such a link on every machine. The user of this
-process has the same rights as root here.
+process has the same rights as root here. So has the owner of Quorate's own code, who decides anyway what root runs.
 
     OSError
     └── UnsafePath      another user decides where the path leads, or the path does not lead to a regular file
@@ -26,6 +26,7 @@ from typing import Final
 MAX_LINKS: Final = 40
 """The most links that are followed on one path. The kernel has the same limit."""
 _FOLDER: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_OWN_CODE: Final = os.stat(__file__)  # noqa: PTH116 - see above
 _KINDS: Final = {
     stat.S_IFIFO: "a pipe",
     stat.S_IFCHR: "a device",
@@ -56,13 +57,16 @@ class FileLocation:
 
 
 @contextlib.contextmanager
-def locate_file(path: str, *, follow: bool = True, make_folders: bool = False) -> Iterator[FileLocation]:
+def locate_file(
+    path: str, *, follow: bool = True, make_folders: bool = False, only_guarded: bool = False
+) -> Iterator[FileLocation]:
     """Find the folder and the file to which an absolute path leads.
 
     The folder stays open during the `with` block. If `follow` is True, a safe link at the end of the path is followed.
-    If `follow` is False, the result is the location of the link itself. Raises OSError and UnsafePath.
+    If `follow` is False, the result is the location of the link itself. With `only_guarded`, refuse a path in which
+    others can replace any part. Raises OSError and UnsafePath.
     """
-    walk = _Walk(path)
+    walk = _Walk(path, only_guarded=only_guarded)
     try:
         yield walk.resolve(follow=follow, make_folders=make_folders)
     finally:
@@ -128,6 +132,22 @@ def read_start(path: str, limit_bytes: int) -> bytes:
         return file.read(limit_bytes)
 
 
+def other_writers(folder: int, name: str = ".") -> str:
+    """Return who beside root can write to an open folder, or to a file in it. Return "" for nobody. Raises OSError."""
+    status = os.stat(name, dir_fd=folder, follow_symlinks=False)
+    if not _is_trusted(status.st_uid):
+        return f"user {_name(status.st_uid)}"
+    if status.st_mode & stat.S_IWOTH:
+        return "every user"
+    if not status.st_mode & stat.S_IWGRP:
+        return ""
+    with contextlib.suppress(OSError):  # the mode shows the rights of single users as rights of the group
+        os.getxattr(f"/proc/self/fd/{folder}/{name}", "system.posix_acl_access")
+        return "the users in an access list"
+    is_own = status.st_gid == _OWN_CODE.st_gid and _OWN_CODE.st_mode & stat.S_IWGRP
+    return "" if is_own or status.st_gid in {0, os.getegid()} else f"the members of group {status.st_gid}"
+
+
 def _require_regular(status: os.stat_result, name: str) -> None:
     kind = stat.S_IFMT(status.st_mode)
     if kind != stat.S_IFREG:
@@ -137,10 +157,11 @@ def _require_regular(status: os.stat_result, name: str) -> None:
 class _Walk:
     """Follows one path from the root folder to its end."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, *, only_guarded: bool) -> None:
         if not path.startswith("/"):
             raise UnsafePath(f"{path} is not an absolute path")
         self._path = path
+        self._only_guarded = only_guarded
         self._remaining = _parts(path)
         """The parts of the path that were not followed yet, in reverse order."""
         self._guarded = True
@@ -155,6 +176,9 @@ class _Walk:
                 continue
             status = self._stat_entry(name)
             guarded = self._guarded and self._is_guarded(status)
+            if self._only_guarded and not guarded:
+                folder = os.readlink(f"/proc/self/fd/{self.folder}")  # noqa: PTH115 - see above
+                raise UnsafePath(f"{other_writers(self.folder) or 'another user'} can change the folder {folder}")
             if status is not None and stat.S_ISLNK(status.st_mode) and (self._remaining or follow):
                 self._follow_link(name, status, guarded=guarded)
             elif not self._remaining:
@@ -199,22 +223,10 @@ class _Walk:
         folder = os.fstat(self.folder)
         if not _is_trusted(folder.st_uid):
             return False
-        own_group = folder.st_gid in {0, os.getegid()} and not self._has_access_list()
-        if not folder.st_mode & (stat.S_IWOTH if own_group else stat.S_IWOTH | stat.S_IWGRP):
+        if not other_writers(self.folder):
             return True
         # In a folder like /tmp, all users can create files, but only the owner of a file can replace it.
         return bool(folder.st_mode & stat.S_ISVTX) and entry is not None and _is_trusted(entry.st_uid)
-
-    def _has_access_list(self) -> bool:
-        """Return True if the present folder has an access list, which can give rights to single users.
-
-        The mode of the folder shows such rights as rights of its group.
-        """
-        try:
-            os.getxattr(f"/proc/self/fd/{self.folder}", "system.posix_acl_access")
-        except OSError:
-            return False
-        return True
 
 
 def _parts(path: str) -> list[str]:
@@ -222,7 +234,7 @@ def _parts(path: str) -> list[str]:
 
 
 def _is_trusted(user: int) -> bool:
-    return user in {0, os.geteuid()}
+    return user in {0, os.geteuid(), _OWN_CODE.st_uid}
 
 
 def _name(user: int) -> str:

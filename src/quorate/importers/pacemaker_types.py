@@ -252,6 +252,11 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
     for pair in given.values():
         if pair.value in conversion.equal.get(pair.name, ()):
             report.unneeded(pair.part)
+    if conversion is FILE_SYSTEM:
+        options = str(made.draft.properties.get("options", "")).split(",")
+        if rights := [right for right in ("suid", "dev") if not {right, f"no{right}"} & {*options}]:
+            added, former = ",".join(f"no{right}" for right in rights), ",".join(rights)
+            report.differs(given["fstype"].part, warning("import_mount_options", name=name, added=added, former=former))
     return made
 
 

@@ -23,6 +23,7 @@ from quorate.resource_host.context import LOG_LINES, LOG_TEXT_LIMIT, InstanceCon
 from quorate.resource_host.health_check import RepeatedCheck
 from quorate.resource_host.program_reports import ProgramReports
 from quorate.resource_host.replica import HostedReplica
+from quorate.resource_host.safe_paths import SafePaths
 from quorate.resource_host.short_faults import start_patiently
 from quorate.resource_host.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.type_code import Allowance, call_type, readable
@@ -92,6 +93,7 @@ class Instance:
             partial(resource_host.end_by_force, self.resource_id),
             partial(resource_host.log, self.resource_id),
         )
+        self._paths = SafePaths(kind.manifest)
         self._ending: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()))
@@ -356,6 +358,7 @@ class Instance:
                     return
                 await call_type(self._type.end_found)
             self._probed_token = token
+        await self._paths.require(self.properties)
         await self._resource_host.register_other_changes(self)
         await self._write_start_note()
         if self.replica is None:
@@ -432,6 +435,7 @@ class Instance:
             if self.resource.phase is not phases.Phase.OFFLINE:
                 return
             try:
+                await self._paths.require(self.properties)
                 await call_type(self._type.prepare)
             except Exception:  # noqa: BLE001 - a hint; what is wrong will show when it comes online
                 self._calls.log_traceback("prepare")

@@ -143,7 +143,7 @@ class HostedMounts(Mounts):
         except OSError as problem:
             raise MountFailed(f"{point} cannot be the mount point: {problem.strerror or problem}") from problem
         self._points[point] = place
-        words = ("-t", file_system, *(("-o", options) if options else ()), path)
+        words = ("-t", file_system, "-o", _with_safe_options(options), path)
         with _closing(folder):
             await self._hold(path, holding)
             if isinstance(holding, FileSystemHolding):
@@ -226,8 +226,7 @@ class HostedMounts(Mounts):
                 words = ", ".join(f"{holder.program} ({holder.pid})" for holder in found)
                 self._log(f"{signal_number.name} is sent to the processes that use the file system: {words}")
             for holder in found if not named or signal_number == signal.SIGKILL else ():
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(holder.pid, signal_number)
+                await in_thread(holder.send, signal_number)
             named = True
             if asyncio.get_running_loop().time() >= deadline_s:
                 return
@@ -268,6 +267,15 @@ async def find_source(name: str) -> str:
         return name if is_network_source(name) else await find_device(name)
     except OSError as problem:
         raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
+
+
+def _with_safe_options(options: str) -> str:
+    """Add `nosuid` and `nodev`, unless the options say the opposite.
+
+    Root of a container or of a client could otherwise leave a file on the disk that makes any user root on the node.
+    """
+    given = options.split(",") if options else []
+    return ",".join((*(f"no{right}" for right in ("suid", "dev") if right not in given), *given))
 
 
 def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.neighbours import Neighbours
+from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
 from quorate.resource_host.address_table import AddressTable
@@ -90,6 +91,7 @@ async def _answer(question: NodeQuestion) -> NodeAnswer:
     try:
         kind = find_type(question.type)
         checks = await call_type(kind(_LookingContext(question)).check_node)
+        checks = (*checks, *path_checks(kind.manifest.properties, question.properties))
         return NodeAnswer(checks=tuple(map(_limited, checks[:MOST_CHECKS])))
     except UnknownType as problem:
         return NodeAnswer(unusable=readable(problem, TEXT_LIMIT))

@@ -16,6 +16,7 @@ from typing import ClassVar, Final
 
 import msgspec
 
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.long_steps import wait_with_progress
@@ -54,6 +55,7 @@ MANIFEST: Final = Manifest(
             name="archive",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.ROOT_OBEYS,
             default="",
             words="file from which a node imports the image if it does not have it, made with `podman save`; empty: "
             "the node downloads the image",
@@ -62,6 +64,7 @@ MANIFEST: Final = Manifest(
             name="command",
             kind=PropertyKind.STRING,
             form=PropertyForm.COMMAND_LINE,
+            path_use=PathUse.NOT_ON_NODE,
             default="",
             words="command with its arguments, quoted as in a shell; empty: the command of the image",
         ),
@@ -82,6 +85,8 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="volumes",
             kind=PropertyKind.STRINGS,
+            form=PropertyForm.VOLUME,
+            path_use=PathUse.ROOT_PASSES_ON,
             default=[],
             words="folders of the node that the container can use, each FOLDER:FOLDER_IN_CONTAINER; with :ro at the "
             "end, the container can only read",

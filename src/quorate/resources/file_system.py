@@ -20,6 +20,7 @@ import msgspec
 from quorate.files.mounts import is_in_fstab, is_network_source
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
 from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
@@ -41,6 +42,7 @@ MANIFEST: Final = Manifest(
             name="device",
             kind=PropertyKind.STRING,
             form=PropertyForm.FILE_SYSTEM_SOURCE,
+            path_use=PathUse.ROOT_OPENS,
             required=True,
             exclusive=True,
             example="device=/dev/disk/by-id/wwn-0x5000c500a1b2c3d4",
@@ -51,6 +53,7 @@ MANIFEST: Final = Manifest(
             name="mount_point",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.ROOT_MOUNTS_ON,
             required=True,
             holds_data=True,
             example="mount_point=/srv/data",
@@ -64,7 +67,10 @@ MANIFEST: Final = Manifest(
             words="kind of the file system; nfs, cifs (SMB) and sshfs (SFTP) are network file systems",
         ),
         PropertyDefinition(
-            name="options", kind=PropertyKind.STRING, default="", words="mount options, separated by commas"
+            name="options",
+            kind=PropertyKind.STRING,
+            default="",
+            words="mount options, separated by commas; nosuid and nodev are added, unless you give suid or dev",
         ),
         PropertyDefinition(
             name="grace_ms",
@@ -203,9 +209,7 @@ def _mount_point_fault(folder: Path) -> str:
             folder = Path(location.path)
         if folder.is_mount() or not any(folder.iterdir()):
             return ""
-    except UnsafePath as problem:
-        return str(problem)
-    except FileNotFoundError:
+    except (UnsafePath, FileNotFoundError):  # the check of all paths reports a link
         return ""
     except OSError as problem:
         return f"{problem.strerror}".lower()

@@ -17,15 +17,17 @@ from typing import ClassVar, Final, Literal
 import msgspec
 
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.program_limits import limit_properties
-from quorate.resources.stray_process import StrayProcess, find_stray
+from quorate.resources.stray_process import find_stray
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotLimit, CannotStart, Program, ProgramEnd, RunningProgram
 from quorate.sdk.files import SmallFile
+from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 
 PID_FILE_BYTES: Final = 32
@@ -45,6 +47,7 @@ MANIFEST: Final = Manifest(
             reference_alias="CommandLine",
             kind=PropertyKind.STRING,
             form=PropertyForm.COMMAND_LINE,
+            path_use=PathUse.PROGRAM,
             required=True,
             words="program and its arguments, quoted as in a shell; no shell is started",
         ),
@@ -53,6 +56,7 @@ MANIFEST: Final = Manifest(
             reference_alias="CurrentDirectory",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.USER_ONLY,
             default="/",
             words="folder in which the program starts",
         ),
@@ -112,6 +116,7 @@ MANIFEST: Final = Manifest(
             name="log",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.ROOT_OPENS,
             default="",
             words="file for the output of the program; empty: the cluster log",
         ),
@@ -128,6 +133,7 @@ MANIFEST: Final = Manifest(
             name="pid_file",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.ROOT_OPENS,
             default="",
             words="file in which the program writes its process ID; it helps to find a copy that the cluster did "
             "not start",
@@ -210,7 +216,7 @@ class GenericApplication(ResourceType):
         if found is not None:
             await found.end(signal.Signals[settings.stop_signal], settings.stop_grace_ms / 1000)
 
-    async def _find(self) -> StrayProcess | None:
+    async def _find(self) -> OutsideProcess | None:
         settings = self.read_settings(Settings)
         if not settings.pid_file or (self._program is not None and self._program.running):
             return None

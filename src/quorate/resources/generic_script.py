@@ -14,6 +14,7 @@ from typing import ClassVar, Final
 import msgspec
 
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
@@ -52,6 +53,7 @@ MANIFEST: Final = Manifest(
             reference_alias="ScriptFilepath",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.PROGRAM,
             required=True,
             words="executable file that is called with `start`, `stop` or `status`",
         ),

@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree as ET
 
+from quorate.files.path_rights import change_problem
 from quorate.model.base import LocalValue
 from quorate.resources.limited_output import LARGEST_OUTPUT, output_of
-from quorate.resources.trusted_code import change_problem
 
 ROOT: Final = Path("/usr/lib/ocf")
 ANSWER_LIMIT_S: Final = 10.0
@@ -70,9 +70,9 @@ def agent_path(provider: str, name: str) -> Path:
         raise AgentUnusable(f"{provider}:{name} is not the name of an OCF agent")
     if not path.exists():
         raise AgentUnusable(f"this node has no OCF agent {provider}:{name}")
-    if reason := change_problem(path):
-        raise AgentUnusable(reason)
-    if not os.access(path, os.X_OK):
+    if reason := change_problem(str(path)):
+        raise AgentUnusable(f"{path} must not run as root, because {reason}")
+    if not path.is_file() or not os.access(path, os.X_OK):
         raise AgentUnusable(f"{path} cannot be executed")
     return path
 

@@ -23,11 +23,11 @@ from typing import Final
 
 import msgspec
 
+from quorate.files.path_rights import change_problem
 from quorate.model.base import Damaged, Value, decode, encode, prepared, replace
 from quorate.model.problems import has_errors, quoted
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.resources.limited_output import output_of
-from quorate.resources.trusted_code import change_problem
 from quorate.runtime.own_programs import python_module
 from quorate.sdk.resource_type import ResourceType
 
@@ -167,8 +167,10 @@ def load_from(place: Path | str, changed_ns: int = 0) -> type[ResourceType]:
 
 def _class_in_file(path: Path) -> object:
     """Run the file, and return the resource type in it. The manifest of the type must have the name of the file."""
-    if reason := change_problem(path):
-        raise TypeUnusable(reason)
+    if reason := change_problem(str(path.absolute())):
+        raise TypeUnusable(f"{path} must not run as root, because {reason}")
+    if not path.is_file():
+        raise TypeUnusable(f"{path} is missing, or is not a regular file")
     module = types.ModuleType(f"quorate_type_{path.stem}")
     module.__file__ = str(path)
     sys.modules[module.__name__] = module  # classes of data find their module there

@@ -20,6 +20,7 @@ import msgspec
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.job_schedule import NextRun, closed_until_s, next_run, read_zone, schedule_problem
@@ -56,6 +57,7 @@ MANIFEST: Final = Manifest(
             name="command_line",
             kind=PropertyKind.STRING,
             form=PropertyForm.COMMAND_LINE,
+            path_use=PathUse.PROGRAM,
             required=True,
             words="program and its arguments, quoted as in a shell; no shell is started",
         ),

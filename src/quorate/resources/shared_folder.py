@@ -20,6 +20,7 @@ from typing import ClassVar, Final
 
 from quorate.files.mounts import mount_of
 from quorate.files.paths import locate_file, write_file
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -48,6 +49,7 @@ FOLDER: Final = PropertyDefinition(
     name="folder",
     kind=PropertyKind.STRING,
     form=PropertyForm.PLAIN_PATH,
+    path_use=PathUse.ROOT_PASSES_ON,
     required=True,
     example="folder=/srv/data/files",
     words="folder that clients can use; it must be below the mount point of its disk",

@@ -1,4 +1,4 @@
-"""Finds and ends a process that a PID file names and that the cluster did not start.
+"""Finds a process that a PID file names and that the cluster did not start.
 
 This module opens a handle to the process before it reads the command line of the process. So neither the check nor a
 signal can reach another process that got the same number later.
@@ -10,71 +10,29 @@ administrator can decide what to do. In this case the process is not ended, and 
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 import os
 import pwd
-import select
 import shlex
 import shutil
-import signal
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.model.base import LocalValue
+from quorate.files.path_rights import INTERPRETER
 from quorate.model.shown_text import printable_text
-from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
+from quorate.sdk.outside_process import OutsideProcess
+from quorate.sdk.resource_type import CannotComeOnlineHere
 
-CHECK_INTERVAL_S: Final = 0.05
-KILL_LIMIT_S: Final = 5.0
 MAX_COMMAND_CHARACTERS: Final = 200
 """The largest number of characters of a command line that a message shows."""
 OWN_MODULES: Final = "quorate."
 """A part of the command line of every process of Quorate."""
 
 
-class StrayProcess(LocalValue):
-    """A process that a PID file names. `handle` refers to this process until `close` is called."""
-
-    pid: int
-    program: str
-    handle: int
-
-    def close(self) -> None:
-        """Close the handle to the process."""
-        os.close(self.handle)
-
-    async def end(self, stop_signal: signal.Signals, grace_s: float) -> None:
-        """Ask the process to end, and kill it after the grace time.
-
-        Raise ResourceFailed if the process cannot be killed.
-        """
-        try:
-            for number, limit_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
-                signal.pidfd_send_signal(self.handle, number)
-                if await self._has_ended(limit_s):
-                    return
-        except ProcessLookupError:
-            return
-        except PermissionError as problem:
-            raise ResourceFailed(f"process {self.pid} ({self.program}) cannot be ended: {problem}") from problem
-        finally:
-            self.close()
-        raise ResourceFailed(f"process {self.pid} ({self.program}) does not end")
-
-    async def _has_ended(self, limit_s: float) -> bool:
-        loop = asyncio.get_running_loop()
-        end_s = loop.time() + limit_s
-        while not select.select([self.handle], [], [], 0)[0]:
-            if loop.time() >= end_s:
-                return False
-            await asyncio.sleep(CHECK_INTERVAL_S)
-        return True
-
-
 def find_stray(
     pid_file: str, content: bytes, arguments: Sequence[str], working_folder: str, user: str
-) -> StrayProcess | None:
+) -> OutsideProcess | None:
     """Return the process that the PID file names, if it runs this command line.
 
     Return None if the process surely runs another program. `content` is the content of the PID file. An ordinary user
@@ -84,15 +42,17 @@ def find_stray(
     """
     try:
         pid = int(content.split()[0])
-        handle = os.pidfd_open(pid)
+        found = OutsideProcess(pid, _name(arguments[0]))
     except (OSError, ValueError, IndexError, OverflowError):
         return None
-    try:
+    with contextlib.ExitStack() as unless_returned:
+        unless_returned.callback(found.close)
         words = _command_line(pid)
         runs = _runs(pid, words, arguments)
         own = user in {"", "root"} or _belongs_to(pid, user)
         if runs and own and _is_outside(pid) and _names_same_files(pid, arguments, working_folder):
-            return StrayProcess(pid, _name(arguments[0]), os.dup(handle))
+            unless_returned.pop_all()
+            return found
         if runs or _may_run(pid, words, arguments[0]):
             shown = printable_text(shlex.join(words)[:MAX_COMMAND_CHARACTERS])
             raise CannotComeOnlineHere(
@@ -100,8 +60,6 @@ def find_stray(
                 f"start it. If it is this program, end it: kill {pid}. If not, remove the file: rm "
                 f"{shlex.quote(pid_file)}"
             )
-    finally:
-        os.close(handle)
     return None
 
 
@@ -124,13 +82,24 @@ def _command_line(pid: int) -> list[str]:
 def _runs(pid: int, words: list[str], arguments: Sequence[str]) -> bool:
     """Return True if the process has exactly this command line.
 
-    The name of a script can come after its interpreter and one option of the interpreter.
+    The name of a script can come after its interpreter and one option of the interpreter. An editor that has opened the
+    script has such a command line, too, but does not run it.
     """
     program, *rest = arguments
     program_path = shutil.which(program) or program
     if words[1:] == rest and _name(words[0]) == _name(program):
         return words[0] == program or _is_same(f"/proc/{pid}/exe", program_path)
-    return any(words[at] in {program, program_path} and words[at + 1 :] == rest for at in (1, 2) if at < len(words))
+    if not any(words[at] in {program, program_path} and words[at + 1 :] == rest for at in (1, 2) if at < len(words)):
+        return False
+    return bool(INTERPRETER.fullmatch(_name(words[0]))) or _was_started_as(pid, _name(program))
+
+
+def _was_started_as(pid: int, name: str) -> bool:
+    """Return True if the kernel has named the process after this file. It keeps 15 bytes of the name."""
+    try:
+        return Path(f"/proc/{pid}/comm").read_bytes() == os.fsencode(name)[:15] + b"\n"
+    except OSError:
+        return False
 
 
 def _names_same_files(pid: int, arguments: Sequence[str], working_folder: str) -> bool:

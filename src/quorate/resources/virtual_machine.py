@@ -19,6 +19,7 @@ from typing import ClassVar, Final
 
 import msgspec
 
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.long_steps import wait_with_progress
@@ -58,6 +59,7 @@ MANIFEST: Final = Manifest(
             name="definition",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
+            path_use=PathUse.ROOT_OBEYS,
             required=True,
             example="definition=/etc/quorate/machines/mail.xml",
             words="file on every node that describes the virtual machine, made with `virsh dumpxml`",

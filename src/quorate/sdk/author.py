@@ -1,6 +1,7 @@
 """The names that authors of resource types need, in one module. `docs/reference/type-reference.md` describes them."""
 
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.sdk.authority import Authority, Credentials, NoCredentials
@@ -59,6 +60,7 @@ __all__ = (
     "NoInterface",
     "NodeCheck",
     "NotStored",
+    "PathUse",
     "Processes",
     "Program",
     "ProgramEnd",

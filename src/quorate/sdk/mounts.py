@@ -61,6 +61,7 @@ class Mounts(Protocol):
     async def mount(self, device: str, point: str, file_system: str, options: str) -> None:
         """Mount a file system. Commas separate the mount options.
 
+        The mount has `nosuid` and `nodev`, unless the options have `suid` or `dev`.
         If the device is still mounted there, unmount it first. `point` may contain links that only root can change.
         Raise MountFailed, DeviceMissing or HoldRefused.
         """

@@ -27,6 +27,7 @@ RESERVATIONS: Final = "sdk/reservations.py"
 AUTHORITY: Final = "sdk/authority.py"
 MANIFEST: Final = "model/resources/resource_type.py"
 PROPERTIES: Final = "model/resources/properties.py"
+PATH_USE: Final = "model/resources/path_use.py"
 
 SECTIONS: Final = (
     ("The methods of a type", TYPE, "ResourceType"),
@@ -48,6 +49,7 @@ SECTIONS: Final = (
     ("The manifest", MANIFEST, "Manifest"),
     ("Default timeouts", MANIFEST, "Timeouts"),
     ("The definition of a property", PROPERTIES, "PropertyDefinition"),
+    ("The use of a path", PATH_USE, "PathUse"),
     ("Types with a replica on each node", REPLICATED, "ReplicatedType"),
     ("Another replica", REPLICATED, "Replica"),
     ("How a replica becomes primary", REPLICATED, "Promotion"),
@@ -105,6 +107,8 @@ def _members(found: ast.ClassDef) -> Iterator[str]:
             words = f": {_plain(str(following.value.value))}" if is_documented else ""  # type: ignore[union-attr]
             default = f" = {ast.unparse(part.value)}" if part.value is not None else ""
             yield f"- `{part.target.id}: {ast.unparse(part.annotation)}{default}`{words}"
+        elif isinstance(part, ast.Assign) and isinstance(following, ast.Expr):  # a member of an enumeration
+            yield f"- `{ast.unparse(part.targets[0])}`: {_plain(ast.literal_eval(following.value))}"
 
 
 def _parameters(arguments: ast.arguments) -> str:

@@ -24,12 +24,10 @@ from typing import Final, NoReturn
 from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.requests import SendSignals, StartProgram
+from quorate.files.path_rights import FIRST_LINE_BYTES, RUN_REMEDY, command_problem
 
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """The signals that the process helper or Python ignores. A program would go on ignoring them."""
-
-_FIRST_LINE_BYTES: Final = 256
-"""The kernel reads no more of the first line of a script."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,11 +202,17 @@ def _wake_first_process(wake: int | None) -> None:
 
 
 def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
+    name = arguments[0]
+    program = name if "/" in name else shutil.which(name, path=environment.get("PATH"))
+    if program is None:
+        raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
+    # Every program of every resource type passes here, with its real user and working folder.
+    if os.geteuid() == 0 and (reason := command_problem((program, *arguments[1:]), str(Path.cwd()))):
+        raise OSError(f"it must not run as root, because {reason}; {RUN_REMEDY}")
     try:
-        os.execvpe(arguments[0], arguments, environment)  # noqa: S606 - a shell is what we do not want here
+        os.execve(program, arguments, environment)  # noqa: S606 - a shell is what we do not want here
     except OSError as problem:
-        script = shutil.which(arguments[0], path=environment.get("PATH"))
-        if script is not None and (reason := _interpreter_problem(script, problem)):
+        if os.access(program, os.X_OK) and (reason := _interpreter_problem(program, problem)):
             raise OSError(reason) from problem
         raise
 
@@ -216,7 +220,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 def _interpreter_problem(script: str, problem: OSError) -> str:
     """Return what is wrong with the interpreter of a script, or an empty text. The kernel names only the script."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
-        line = file.readline(_FIRST_LINE_BYTES)
+        line = file.readline(FIRST_LINE_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):
             return "its first line does not name an interpreter, such as #!/bin/sh"
         if line.startswith(b"#!"):

@@ -26,6 +26,7 @@ from typing import Final
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.worker import Worker
 from quorate.files.mounts import Mount, mount_of
+from quorate.files.path_rights import change_problem, link_problem, replace_problem
 from quorate.files.paths import read_start
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
@@ -93,9 +94,13 @@ class Directory:
         where = str(self.path)
         if not self.path.is_dir():
             return (error("quorum_directory_missing", where=where, path=where),)
-        kind = self._find_mount(self.path).type
+        mount = self._find_mount(self.path)
+        kind = mount.type
         if kind in NO_LOCKS:
             return (error("quorum_storage_without_locks", where=where, path=where, type=kind),)
+        # A file server decides itself who may write. It often shows the files of root as those of `nobody`.
+        if reason := change_problem(where) if kind in LOCAL_TYPES else replace_problem(str(mount.point)):
+            return (error("quorum_directory_unsafe", where=where, path=where, reason=reason),)
         trial = self.path / f".trial-{secrets.token_hex(4)}"
         try:
             first = os.open(trial, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -129,6 +134,8 @@ class Directory:
     ) -> tuple[Claim, int]:
         if known and self.read_claim() is None:
             raise ClaimRefused(error("quorum_storage_empty", where=str(self.path)))  # before a file is made
+        if reason := link_problem(str(self.path / "member")):
+            raise ClaimRefused(error("quorum_directory_unsafe", where=str(self.path), path=self.path, reason=reason))
         lock = os.open(self.path / "lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         try:
             claim = self._claim_with_lock(lock, wanted, unchanged_claim, newest)

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.worker import Worker
-from quorate.files.paths import read_start
+from quorate.files.paths import locate_file, open_regular, read_start
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES, LightRecord
@@ -77,7 +77,7 @@ class Share:
             first, second = trial / "first", trial / "second"
             for folder in (first, second):
                 folder.mkdir(parents=True)
-                (folder / "record").write_bytes(b"trial")
+                _write_through(folder / "record", b"trial")
             first.rename(trial / "one")
             try:
                 second.rename(trial / "one")
@@ -130,7 +130,8 @@ class Share:
 
 
 def _write_through(path: Path, content: bytes) -> None:
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+    with locate_file(str(path), follow=False) as location:
+        descriptor = open_regular(location.folder, location.name, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
     try:
         os.write(descriptor, content)
         os.fsync(descriptor)

@@ -135,6 +135,7 @@ def create(
 def _with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
     # The nodes have said more than the warning that only one of them lacks something.
     told = {("type_misses_something", one.where) for one in found}
+    told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
     others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
     return replace(changed, warnings=(*found, *others))
 

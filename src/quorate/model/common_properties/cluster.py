@@ -8,6 +8,7 @@ from typing import Final
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB
 from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, PropertyClass, property_of, shown
 from quorate.model.nodes import ClusterSpec
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import NEVER_MS
 
@@ -47,7 +48,8 @@ CLUSTER_PROPERTIES: Final = (
     settable("backup_interval_min", "BackupInterval",
         "time between scheduled backups; 0: no scheduled backups", 0, 525_600, "min"),
     settable("backup_folder", "BackupFolder",
-        "folder for scheduled backups, which must exist on every node", form=PropertyForm.ABSOLUTE_PATH),
+        "folder for scheduled backups, which must exist on every node", form=PropertyForm.ABSOLUTE_PATH,
+        path_use=PathUse.ROOT_OPENS),
     settable("checkpoint_limit_kib", "CheckpointLimit", "largest size of one checkpoint", 1, MAX_CHECKPOINT_KIB, "KiB"),
     settable("backup_keep", "BackupKeep", "how many scheduled backups the folder keeps", 1, 10_000),
     settable("cluster_enforced_anti_affinity", "ClusterEnforcedAntiAffinity",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final, Literal, get_args, get_origin
 
 from quorate.model.base import LocalValue, Value, types_and_defaults
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import (
     PropertyDefinition,
     PropertyForm,
@@ -37,6 +38,7 @@ def property_of(
     unit: str = "",
     *,
     form: PropertyForm = PropertyForm.ANY,
+    path_use: PathUse | None = None,
     set_by_type: bool = False,
 ) -> PropertyDefinition:
     """Return the definition of a property that people can set. Its type and default are those of the record's field.
@@ -56,6 +58,7 @@ def property_of(
         default=None if set_by_type else default,
         unit=unit,
         form=PropertyForm.QUANTITY if isinstance(field, dict) else form,
+        path_use=path_use,
     )
 
 

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Final
 
 from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, STATE, PropertyClass, property_of, shown
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import MAX_STANDBYS, ResourceSpec
@@ -50,7 +51,7 @@ RESOURCE_PROPERTIES: Final = (
         "time between thorough health checks", 10, NEVER_MS, "ms", set_by_type=True),
     settable("health_check", "",
         "additional health check: http://ADDRESS:PORT/PATH, https://…, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS",
-        form=PropertyForm.HEALTH_CHECK),
+        form=PropertyForm.HEALTH_CHECK, path_use=PathUse.PROGRAM),
     settable("health_check_user", "", "user that runs the command of health_check"),
     settable("health_check_interval_ms", "", "time between two health checks", 100, NEVER_MS, "ms"),
     settable("health_check_timeout_ms", "", "longest duration of a health check", 10, NEVER_MS, "ms"),

@@ -175,6 +175,12 @@ PROBLEMS: Final[Messages] = {
         remedy="usually nothing is necessary. To check the service with a time limit, add health_check and "
         "health_check_timeout_ms",
     ),
+    "import_mount_options": Message(
+        "file system {name} will be mounted with {added}",
+        cause="Pacemaker allows setuid programs and device files on a file system. Quorate does not, because such a "
+        "file can make any user root. Databases, shares and disk images need neither.",
+        remedy="if the file system holds a whole system, such as images of containers, add {former} to its options",
+    ),
     "import_no_instances": Message(
         "the file has no vrrp_instance",
         cause="Quorate takes over addresses that move between machines. Everything else stays with keepalived.",

@@ -187,10 +187,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "type_misses_something": Message(
         "{type} cannot run with these properties on this node: {reason}",
-        cause="The OCF agent of the resource has checked the properties on the node that got the request. "
-        "Something is missing there, for example a program or a file. Other nodes may have it, so the properties are "
-        "accepted.",
-        remedy="correct the properties, or install what is missing on every node that should run the resource",
+        cause="The properties were checked on the node that got the request. A program or a file is missing there, or "
+        "an ordinary user can change a path that root uses. Other nodes may differ, so the properties are accepted.",
+        remedy="correct the properties, or correct every node that should run the resource",
     ),
     "type_property_unknown": Message(
         "resource type {type} has no property {property}",

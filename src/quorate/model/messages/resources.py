@@ -156,6 +156,12 @@ PROBLEMS: Final[Messages] = {
         cause="The request has new names for the resources that are copied together with another one.",
         remedy="give new names only to the resources that are copied, too: {copied}",
     ),
+    "path_use_missing": Message(
+        "property {property} is a path, but has no path_use",
+        cause="The manifest of a resource type must say who uses each path, and how. Otherwise an ordinary user of a "
+        "node could lead root to another file.",
+        remedy="add path_use to the definition of the property, for example path_use=PathUse.USER_ONLY",
+    ),
     "possible_owner_in_use": Message(
         "resource {resource} is online on {node!n}, which would no longer be a possible owner",
         cause="The resource would have to stop, because its node could not run it any more. A change of the "

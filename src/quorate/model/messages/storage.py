@@ -107,6 +107,11 @@ PROBLEMS: Final[Messages] = {
         "is not mounted.",
         remedy="create the folder, or mount the storage first",
     ),
+    "quorum_directory_unsafe": Message(
+        "{path} is not safe as quorum storage: {reason}",
+        cause="The folder gets a copy of the cluster database. Whoever can change this copy controls the cluster.",
+        remedy="use a folder that only root can change, also in the folders above it",
+    ),
     "quorum_disk_in_use": Message(
         "{problem}",
         cause="Only the cluster may mount a quorum disk. Another mount would destroy the data on it.",

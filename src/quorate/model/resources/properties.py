@@ -13,6 +13,7 @@ from typing import Final, assert_never
 from quorate.model.base import Value, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
 from quorate.model.resources.health_check import read_health_check
+from quorate.model.resources.path_use import PathUse
 
 _WORD: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 _DNS_LABEL: Final = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?")
@@ -22,6 +23,7 @@ _NETWORK_SOURCE: Final = re.compile(r"[^\s/:][^\s/]*:[^\s]*")
 _PLAIN_PATH: Final = re.compile(r"(/[\w.+@=,-]+( +[\w.+@=,-]+)*)+")
 _RESERVED_SHARES: Final = frozenset({"global", "homes", "printers"})
 """Names that have a meaning of their own in the configuration of Samba."""
+_VOLUME: Final = re.compile(r"(/[^:]*|[A-Za-z0-9][A-Za-z0-9_.-]*):/[^:]*(:[^:]*)?")
 _AMOUNT: Final = re.compile(r"[0-9]{1,15}")
 
 _SHELL_COMMANDS: Final = frozenset({"cd", "exec", "export", "set", "source", "ulimit", "umask", "unset", "."})
@@ -67,6 +69,17 @@ class PropertyForm(enum.Enum):
     """A name without spaces, commas or equals signs."""
     QUANTITY = "quantity"
     """NAME=NUMBER, with a whole number of at least 0. Every name may occur only once."""
+    VOLUME = "volume"
+    """SOURCE:PLACE or SOURCE:PLACE:OPTIONS. The source is an absolute path of the node, or the name of a volume."""
+
+
+PATH_FORMS: Final = frozenset(
+    {
+        *(PropertyForm.ABSOLUTE_PATH, PropertyForm.PLAIN_PATH, PropertyForm.FILE_SYSTEM_SOURCE),
+        *(PropertyForm.COMMAND_LINE, PropertyForm.HEALTH_CHECK, PropertyForm.VOLUME),
+    }
+)
+"""The forms of values that are or contain paths."""
 
 
 class TakesEffect(enum.Enum):
@@ -95,6 +108,8 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     maximum: float | None = None
     choices: tuple[str, ...] = ()
     form: PropertyForm = PropertyForm.ANY
+    path_use: PathUse | None = None
+    """Who uses the path in the value, and how. A type is refused if a path or a command does not declare this."""
     reference_alias: str = ""
     read_only: bool = False
     takes_effect: TakesEffect = TakesEffect.NEXT_ONLINE
@@ -166,6 +181,7 @@ _FORM_WORDS: Final = {
     PropertyForm.FILE_SYSTEM_SOURCE: "the absolute path of a device, UUID=…, LABEL=…, SERVER:/FOLDER or //SERVER/SHARE",
     PropertyForm.WORD: "a word of at most 63 characters (letters, digits and . _ -)",
     PropertyForm.QUANTITY: "text of the form NAME=NUMBER (a whole number with at most 15 digits)",
+    PropertyForm.VOLUME: "/FOLDER:/FOLDER_IN_CONTAINER or NAME:/FOLDER_IN_CONTAINER, with options such as :ro",
 }
 
 
@@ -252,6 +268,8 @@ def _has_form(form: PropertyForm, text: str) -> bool:
             return bool(_WORD.fullmatch(text)) and text.casefold() not in _RESERVED_SHARES
         case PropertyForm.WORD:
             return bool(_WORD.fullmatch(text))
+        case PropertyForm.VOLUME:
+            return bool(_VOLUME.fullmatch(text))
         case PropertyForm.QUANTITY:
             name, _, amount = text.partition("=")
             return bool(_WORD.fullmatch(name.strip()) and _AMOUNT.fullmatch(amount.strip()))

@@ -14,7 +14,13 @@ from typing import Final
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, similar_name, warning
 from quorate.model.resources.proofs import ProofLevel
-from quorate.model.resources.properties import PropertyDefinition, PropertyValue, check_value, too_many_given
+from quorate.model.resources.properties import (
+    PATH_FORMS,
+    PropertyDefinition,
+    PropertyValue,
+    check_value,
+    too_many_given,
+)
 
 NEVER_MS: Final = 0xFFFFFFFF
 """The value of a timeout that never ends: all 32 bits are 1 (behaviours 04 §1.1)."""
@@ -265,6 +271,8 @@ def check_manifest(manifest: Manifest) -> tuple[Problem, ...]:
             problems.append(error("default_useless", where=place, property=definition.name))
         if definition.default is not None:
             problems.extend(check_value(definition, definition.default, place))
+        if definition.path_use is None and (definition.form in PATH_FORMS or definition.holds_data):
+            problems.append(error("path_use_missing", where=place, property=definition.name))
         if not definition.words:
             problems.append(warning("words_missing", where=place, property=definition.name))
     return tuple(problems)

@@ -8,14 +8,17 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import systemd
+from quorate.files.path_uses import REFUSED, path_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.resources.units import unit_of
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type
 from quorate.resources.own_types import own_type_names
+from quorate.runtime.disk_work import DiskWork
 
 UNIT_FOLDERS: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
+PATH_LIMIT_S: Final = 2.0
 AGENT_FOLDER: Final = Path("/usr/lib/ocf/resource.d")
 
 
@@ -47,16 +50,17 @@ class InstalledTypes:
         return ""
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
-        """Return what a type has against these properties. Ask an OCF agent, or look for a systemd unit."""
+        """Return what a type has against these properties. Ask an OCF agent, or look at a unit or at paths."""
         if unit := unit_of(type_name):
             return asyncio.run(_objection_to_unit(unit))
         if type_name == "scheduled_job":
             from quorate.resources.job_schedule import schedule_problem
 
             wrong = schedule_problem(str(values.get("schedule")), str(values.get("time_zone")))
-            return Objection(reason=wrong, everywhere=True) if wrong else None
+            if wrong:
+                return Objection(reason=wrong, everywhere=True)
         if not type_name.startswith(("ocf:", AGENT_TYPES)):
-            return None
+            return _objection_to_paths(self.find(type_name), values)
         from quorate.resources.ocf_agent import OcfAgent
 
         try:
@@ -76,6 +80,12 @@ class InstalledTypes:
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
         names = (*BUILT_IN, *own_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())
+
+
+def _objection_to_paths(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Objection | None:
+    definitions = manifest.properties if manifest is not None else ()
+    refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskWork("its disk", PATH_LIMIT_S)))
+    return Objection(reason=refusal, everywhere=False) if refusal else None
 
 
 async def _objection_to_unit(unit: str) -> Objection | None:

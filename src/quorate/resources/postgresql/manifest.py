@@ -6,6 +6,7 @@ from typing import Final
 
 import msgspec
 
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
@@ -24,6 +25,7 @@ MANIFEST: Final = Manifest(
             holds_data=True,
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
+            path_use=PathUse.ROOT_OPENS,
             default="/var/lib/postgresql/15/quorate",
             words="folder with the data, on a disk of each node; data of PostgreSQL 15 that exist there are used; "
             "a change moves no data, so take the group offline and move them on every node",

@@ -6,6 +6,7 @@ from typing import Final
 
 import msgspec
 
+from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
@@ -32,6 +33,7 @@ MANIFEST: Final = Manifest(
             holds_data=True,
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
+            path_use=PathUse.USER_ONLY,
             default="/var/lib/redis/quorate",
             words="folder with the data, on a disk of each node; the user must be able to create it; "
             "a change moves no data, so take the group offline and move them on every node",

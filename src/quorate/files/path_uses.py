@@ -1,0 +1,97 @@
+"""Check the paths in properties against the use that their definitions declare (decision 0222).
+
+All functions look at the files of this node, and can wait for a disk.
+"""
+
+from __future__ import annotations
+
+import pwd
+import shlex
+import shutil
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final, assert_never
+
+from quorate.files.mounts import is_network_source
+from quorate.files.path_rights import RUN_REMEDY, change_problem, command_problem, link_problem, replace_problem
+from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.path_use import PathUse
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+
+CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
+"""The uses that the resource host checks before it calls a type. The others are checked by the code that opens the path
+or starts the program."""
+REFUSED: Final = CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
+"""The uses for which a failed check means that the path is not used."""
+REMEDY: Final = "let only root change it, or use another path"
+
+
+def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]) -> Iterator[NodeCheck]:
+    """Return a check for each property with paths that root uses. `values` has the defaults, too."""
+    for definition in definitions:
+        paths = _paths(definition, values)
+        if paths and (problems := _problems(definition, paths, values)) is not None:
+            reason, words = next(filter(None, problems), ""), f"root can safely use {', '.join(paths)}"
+            yield NodeCheck(code="path_safe", words=words, passed=not reason, reason=reason, property=definition.name)
+
+
+async def path_refusal(
+    definitions: Iterable[PropertyDefinition],
+    values: Mapping[str, PropertyValue],
+    uses: frozenset[PathUse],
+    disk: DiskWork,
+) -> str:
+    """Return why root must not use a path that has one of these uses, or an empty text."""
+    chosen = [one for one in definitions if one.path_use in uses and values.get(one.name)]
+    if not chosen:
+        return ""
+    try:
+        failed = await disk.run(lambda: [check for check in path_checks(chosen, values) if not check.passed])
+    except DiskNotResponding as problem:
+        return f"{', '.join(one.name for one in chosen)} cannot be checked: {problem}"
+    return "; ".join(f"{check.property} is not safe: {check.reason}" for check in failed)
+
+
+def _problems(
+    definition: PropertyDefinition, paths: list[str], values: Mapping[str, PropertyValue]
+) -> Iterable[str] | None:
+    """Return the problem of each path with its remedy, or an empty text for it. Return None if root uses none."""
+    match definition.path_use:
+        case None | PathUse.NOT_ON_NODE:
+            return None
+        case PathUse.USER_ONLY | PathUse.PROGRAM if not _is_root(values.get("user")):
+            return None
+        case PathUse.PROGRAM:
+            is_command = definition.form is PropertyForm.COMMAND_LINE
+            folder = str(values.get("working_folder") or "/")
+            commands = (shlex.split(text) if is_command else [text] for text in paths)
+            found = (command_problem((shutil.which(name) or name, *rest), folder) for name, *rest in commands)
+            return (one and f"{one}; {RUN_REMEDY}" for one in found)
+        case PathUse.ROOT_OBEYS:
+            return (one and f"{one}; {REMEDY}" for one in map(change_problem, paths))
+        case PathUse.ROOT_PASSES_ON | PathUse.ROOT_MOUNTS_ON | PathUse.USER_ONLY:
+            return (one and f"{one}; {REMEDY}" for one in map(replace_problem, paths))
+        case PathUse.ROOT_OPENS:
+            return map(link_problem, paths)
+        case _ as unreachable:
+            assert_never(unreachable)
+
+
+def _paths(definition: PropertyDefinition, values: Mapping[str, PropertyValue]) -> list[str]:
+    """Return the paths of this node in the value of a property. A command stays whole."""
+    value = values.get(definition.name) or []
+    texts = [str(one) for one in value] if isinstance(value, list) else [str(value)]
+    if definition.form is PropertyForm.COMMAND_LINE:
+        return texts
+    if definition.form is PropertyForm.VOLUME:
+        texts = [text.partition(":")[0] for text in texts]
+    if definition.form is PropertyForm.FILE_SYSTEM_SOURCE:
+        texts = [text for text in texts if not is_network_source(text)]
+    return [text for text in texts if text.startswith("/") and text != "/"]
+
+
+def _is_root(user: PropertyValue) -> bool:
+    try:
+        return pwd.getpwnam(str(user)).pw_uid == 0
+    except KeyError:
+        return False

@@ -1,0 +1,32 @@
+"""Defines who uses the path in a property, and how. `files.path_uses` has the check for each use."""
+
+from __future__ import annotations
+
+import enum
+
+
+class PathUse(enum.Enum):
+    """Who uses the path in a property, and how.
+
+    An ordinary user of a node may own a folder of the path, and can put a link there at any moment. The cluster warns
+    about an unsafe path when the property is set.
+    """
+
+    USER_ONLY = "user_only"
+    """Only programs with the rights of the resource's user use the path. Nothing is refused."""
+    PROGRAM = "program"
+    """The path or command is started with `context.processes`. A program is refused if it runs as root, and others can
+    change it or a folder above it."""
+    ROOT_OBEYS = "root_obeys"
+    """Root executes the file, or does what the file says. The host calls neither `prepare` nor `online` if others can
+    change the file or a folder above it."""
+    ROOT_PASSES_ON = "root_passes_on"
+    """Root reads or writes there by name, or gives the name to a program with all rights. The host calls neither
+    `prepare` nor `online` if others can change a folder above the path. Files inside may belong to anybody."""
+    ROOT_OPENS = "root_opens"
+    """Root reads or writes there, but follows no link of an ordinary user. `context.mounts` opens devices in this way.
+    Python's `open` does not: for it, declare ROOT_PASSES_ON."""
+    ROOT_MOUNTS_ON = "root_mounts_on"
+    """`context.mounts` mounts a file system on the folder. It refuses links of ordinary users."""
+    NOT_ON_NODE = "not_on_node"
+    """The path is in a container, or on another machine."""

@@ -1,0 +1,27 @@
+"""Keep a resource type from using a path that an ordinary user of this node can change (decision 0222)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.files.path_uses import CHECKED_BEFORE_START, path_refusal
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.resource_type import Manifest
+from quorate.runtime.disk_work import DiskWork
+from quorate.sdk.resource_type import CannotComeOnlineHere
+
+DISK_LIMIT_S: Final = 30.0
+
+
+class SafePaths:
+    """Checks the paths in the properties of one resource."""
+
+    def __init__(self, manifest: Manifest) -> None:
+        self._definitions = manifest.properties
+        self._disk = DiskWork("its disk", DISK_LIMIT_S)
+
+    async def require(self, values: Mapping[str, PropertyValue]) -> None:
+        """Raise CannotComeOnlineHere if root must not use a path. Its folders may have other owners on other nodes."""
+        if refusal := await path_refusal(self._definitions, values, CHECKED_BEFORE_START, self._disk):
+            raise CannotComeOnlineHere(refusal)

@@ -1,0 +1,59 @@
+"""Ends a process that the cluster did not start, such as a copy of a program that somebody started by hand.
+
+This is the only way in which a built-in resource type signals a process outside of its sandboxes. The number of such a
+process comes from a file that an ordinary user may have written. So open the process first, then check what it is, and
+then end it. Neither the check nor a signal can reach a later process with the same number.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import select
+import signal
+from typing import Final
+
+from quorate.sdk.resource_type import ResourceFailed
+
+CHECK_INTERVAL_S: Final = 0.05
+KILL_LIMIT_S: Final = 5.0
+
+
+class OutsideProcess:
+    """Refers to one process until `close` or `end` is called."""
+
+    def __init__(self, pid: int, program: str) -> None:
+        """Open the process. `program` is its name in messages. Raise OSError or OverflowError if there is none."""
+        self.pid, self.program = pid, program
+        self._handle = os.pidfd_open(pid)
+
+    def close(self) -> None:
+        """Close the handle to the process."""
+        os.close(self._handle)
+
+    async def end(self, stop_signal: signal.Signals, grace_s: float) -> None:
+        """Ask the process to end, and kill it after the grace time.
+
+        Raise ResourceFailed if the process cannot be killed.
+        """
+        try:
+            for number, limit_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
+                signal.pidfd_send_signal(self._handle, number)
+                if await self._has_ended(limit_s):
+                    return
+        except ProcessLookupError:
+            return
+        except PermissionError as problem:
+            raise ResourceFailed(f"process {self.pid} ({self.program}) cannot be ended: {problem}") from problem
+        finally:
+            self.close()
+        raise ResourceFailed(f"process {self.pid} ({self.program}) does not end")
+
+    async def _has_ended(self, limit_s: float) -> bool:
+        loop = asyncio.get_running_loop()
+        end_s = loop.time() + limit_s
+        while not select.select([self._handle], [], [], 0)[0]:
+            if loop.time() >= end_s:
+                return False
+            await asyncio.sleep(CHECK_INTERVAL_S)
+        return True
