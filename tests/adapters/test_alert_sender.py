@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import getpass
+import gzip
 import json
-from collections.abc import AsyncIterator
+import tracemalloc
+from collections.abc import AsyncIterator, Iterable
 from email.message import Message
 from pathlib import Path
 
 import pytest
 from aiosmtpd.handlers import Message as MessageHandler
 from aiosmtpd.smtp import SMTP
+from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
 
+from quorate.adapters import alerts
 from quorate.adapters.alerts import RealAlertSender
 from quorate.model.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 
 MESSAGE = AlertMessage(
     id="01K",
@@ -123,3 +128,50 @@ async def test_wrong_value_of_a_receiver_is_a_failure_of_this_receiver(
     why = await RealAlertSender().send(receiver, secrets, MESSAGE)
     assert f"the settings of {receiver.name} cannot be used" in why
     assert not any(secret in why for secret in secrets.values())
+
+
+async def send_with_little_memory(receiver: AlertReceiver) -> str:
+    tracemalloc.start()
+    try:
+        why = await RealAlertSender().send(receiver, {}, MESSAGE)
+        assert tracemalloc.get_traced_memory()[1] < 30_000_000
+    finally:
+        tracemalloc.stop()
+    return why
+
+
+@pytest.mark.parametrize("is_packed", [False, True])
+async def test_huge_answer_of_a_webhook_is_neither_read_nor_unpacked(is_packed: bool) -> None:
+    body = [gzip.compress(bytes(50_000_000), 1)] if is_packed else [b"x" * 1_000_000] * 50
+    head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n" % sum(map(len, body))
+    head += b"Content-Encoding: gzip\r\n\r\n" if is_packed else b"\r\n"
+    with UnfriendlyServer(lambda: [head, *body]) as server:
+        assert not await send_with_little_memory(
+            AlertReceiver(name="a", way="webhook", target=f"http://{server.address}")
+        )
+
+
+async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
+    program = tmp_path / "tell"
+    program.write_text("#!/bin/sh\nyes | head -c 50000000 >&2\nexit 3\n")
+    program.chmod(0o755)
+    receiver = AlertReceiver(name="pager", way="command", target=str(program), user=getpass.getuser())
+    assert "status 3: y y" in await send_with_little_memory(receiver)
+
+
+@pytest.mark.parametrize(
+    ("greeting", "limit_s", "words"),
+    [
+        (dripping(b"220 "), 0.3, "no complete answer within 0.3 s"),
+        (flooding(b"", b"220-hello\r\n" * 1000), 25.0, "the answer is larger than 65536 bytes"),
+    ],
+    ids=["drips", "floods"],
+)
+async def test_mail_server_that_never_finishes_its_answer_is_left(
+    greeting: Iterable[bytes], limit_s: float, words: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(alerts, "LIMIT_S", limit_s)
+    with UnfriendlyServer(lambda: greeting, speaks_first=True) as server:
+        receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=server.address)
+        assert words in await RealAlertSender().send(receiver, {}, MESSAGE)
+        assert await in_thread(server.client_has_left.wait, 60), "no thread goes on reading"

@@ -101,5 +101,5 @@ async def test_outcome_is_unknown_if_the_answer_of_the_other_node_is_not_complet
 async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tmp_path: Path) -> None:
     size = ANSWER_LIMIT_BYTES + 1
     async with node2(tmp_path, WHOLE.replace(b": 2", b": %d" % size)[:-2] + b" " * size) as (spec, certificate, _):
-        with pytest.raises(ChangeOutcomeUnknown, match="too long"):
+        with pytest.raises(ChangeOutcomeUnknown, match="larger than"):
             await Forwarder(certificate, tuple).forward(spec, "GET", "/v1/x", b"", None)

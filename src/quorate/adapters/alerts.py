@@ -1,28 +1,39 @@
-"""Send alerts by mail, to webhooks, and to commands."""
+"""Send alerts by mail, to webhooks, and to commands.
+
+Whoever answers is not trusted. So each message has a limit for its whole time, and for the size of its answer.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import io
 import os
 import pwd
-import signal
 import socket
 import ssl
 from collections.abc import Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from quorate.files.path_rights import RUN_REMEDY, command_problem
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import encode
 from quorate.ports.alerts import AlertMessage
-from quorate.runtime.threads import in_thread
+from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread, stop_if_abandoned
+
+if TYPE_CHECKING:
+    from typing_extensions import Buffer
 
 LIMIT_S: Final = 25.0
 """The longest time for one message, in seconds."""
 MOST_CHARACTERS: Final = 300
 """The largest number of characters of an answer or of a program's output that a problem contains."""
+MOST_BYTES: Final = 65_536
+"""How much is read of the answers of a mail server or webhook, and how much is kept of a program's output."""
 PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -63,15 +74,19 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     mail["Auto-Submitted"] = "auto-generated"
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
-    tls = ssl.create_default_context()
+    tls, has_tls, end_s = ssl.create_default_context(), port == smtplib.SMTP_SSL_PORT, boot_time_s() + LIMIT_S
+
+    class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
+        def getreply(self) -> object:
+            """Read an answer. smtplib limits only each line, and each wait for a byte."""
+            if getattr(self, "file", None) is None:  # at the beginning, and after STARTTLS
+                self.file = io.BufferedReader(_LimitedReader(self.sock, end_s))
+            return super().getreply()
+
     try:
-        if port == smtplib.SMTP_SSL_PORT:
-            server: smtplib.SMTP = smtplib.SMTP_SSL(host, port, timeout=LIMIT_S, context=tls)
-        else:
-            server = smtplib.SMTP(host, port, timeout=LIMIT_S)
-        with server:
+        with LimitedServer(host, port, timeout=LIMIT_S, **({"context": tls} if has_tls else {})) as server:
             server.ehlo_or_helo_if_needed()
-            if receiver.user and port != smtplib.SMTP_SSL_PORT:
+            if receiver.user and not has_tls:
                 server.starttls(context=tls)
             if receiver.user:
                 server.login(receiver.user, secrets.get("password", ""))
@@ -81,6 +96,31 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     return f"mail server {host} refuses {', '.join(refused)}" if refused else ""
 
 
+class _LimitedReader(io.RawIOBase):
+    """Reads at most `MOST_BYTES` from a connection, and only until the time `end_s`."""
+
+    def __init__(self, connection: socket.socket, end_s: float) -> None:
+        self._connection, self._end_s, self._left_bytes = connection, end_s, MOST_BYTES
+
+    @override
+    def readable(self) -> bool:
+        return True
+
+    @override
+    def readinto(self, buffer: Buffer, /) -> int:
+        if self._left_bytes <= 0:
+            raise OSError(f"the answer is larger than {MOST_BYTES} bytes")
+        while (left_s := self._end_s - boot_time_s()) > 0:
+            stop_if_abandoned()
+            self._connection.settimeout(min(left_s, 0.5))
+            with contextlib.suppress(TimeoutError):
+                count = self._connection.recv_into(buffer)
+                self._connection.settimeout(left_s)  # for the next command
+                self._left_bytes -= count
+                return count
+        raise TimeoutError(f"no complete answer within {LIMIT_S:g} s")
+
+
 def _server(text: str) -> tuple[str, int]:
     """Return host and port of a mail server. The port is 25 without another one."""
     parts = urlsplit(f"//{text or 'localhost'}")
@@ -88,19 +128,21 @@ def _server(text: str) -> tuple[str, int]:
 
 
 async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-    import httpx2  # few clusters call webhooks
+    from quorate.runtime.http_clients import HttpClient, HttpRequest, NoAnswer  # few clusters call webhooks
 
     headers = {"content-type": "application/json"}
     if token := secrets.get("token"):
         headers["authorization"] = f"Bearer {token}"
+    url, body = secrets.get("url") or receiver.target, encode(message)
+    request = HttpRequest("POST", url, limit_s=LIMIT_S, most_bytes=MOST_BYTES, cuts=True, headers=headers, body=body)
     try:
-        async with httpx2.AsyncClient(timeout=LIMIT_S, trust_env=False) as http:
-            answer = await http.post(secrets.get("url") or receiver.target, content=encode(message), headers=headers)
-    except httpx2.TimeoutException:
-        return f"no answer within {LIMIT_S:g} s"
-    except (httpx2.HTTPError, httpx2.InvalidURL) as problem:
-        return _short(str(problem) or type(problem).__name__, secrets)
-    return "" if answer.is_success else _short(_with_detail(f"status {answer.status_code}", answer.text), secrets)
+        async with contextlib.aclosing(HttpClient(tls=True)) as http:
+            answer = await http.send(request)
+    except NoAnswer as problem:
+        return f"no answer within {LIMIT_S:g} s" if problem.is_late else _short(str(problem), secrets)
+    if 200 <= answer.status < 300:
+        return ""
+    return _short(_with_detail(f"status {answer.status}", answer.content.decode(errors="replace")), secrets)
 
 
 async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
@@ -111,34 +153,23 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
         return f"this node has no user {receiver.user}"
     if account.pw_uid == 0 and (reason := await in_thread(command_problem, (receiver.target,))):
         return f"{receiver.target} must not run as root, because {reason}; {RUN_REMEDY}"
-    owner = {"user": account.pw_uid, "group": account.pw_gid, "extra_groups": ()} if os.geteuid() == 0 else {}
     try:
-        process = await asyncio.create_subprocess_exec(
-            receiver.target,
-            stdin=asyncio.subprocess.PIPE,
-            stdout=asyncio.subprocess.DEVNULL,
-            stderr=asyncio.subprocess.PIPE,
-            env={"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": account.pw_dir, "USER": account.pw_name},
-            cwd="/",
-            start_new_session=True,
-            **owner,  # type: ignore[arg-type]
-        )
+        ended = await ChildProgram(
+            (receiver.target,),
+            limit_s=LIMIT_S,
+            most_bytes=MOST_BYTES,
+            keeps_end=True,
+            input=encode(message),
+            environment={"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": account.pw_dir, "USER": account.pw_name},
+            folder="/",
+            user=(account.pw_uid, account.pw_gid) if os.geteuid() == 0 else None,
+            linger_s=LIMIT_S,  # a script can leave the sending to a program in the background
+        ).run()
     except OSError as problem:
         return f"{receiver.target} cannot be run: {problem.strerror}"
-    try:
-        async with asyncio.timeout(LIMIT_S):
-            _, printed = await process.communicate(encode(message))
-    except TimeoutError:
-        return f"{receiver.target} did not end within {LIMIT_S:g} s"
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        if process.returncode is None:
-            await asyncio.shield(process.wait())
-    if process.returncode == 0:
+    if ended.status == 0:
         return ""
-    ended = f"{receiver.target} ended with status {process.returncode}"
-    return _short(_with_detail(ended, printed.decode(errors="replace")), {})
+    return _short(_with_detail(f"{receiver.target} {ended.words}", ended.errors.decode(errors="replace")), {})
 
 
 def _with_detail(what: str, detail: str) -> str:

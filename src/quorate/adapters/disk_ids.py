@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import subprocess
 from typing import Final
 
 from quorate.adapters.file_systems import drop_cache
+from quorate.runtime.child_programs import ChildProgram
 
 BLKID: Final = "/sbin/blkid"
 LIMIT_S: Final = 10.0
 """Seconds that a caller should wait for the disk."""
+PROGRAM_LIMIT_S: Final = 60.0
 
 
 def read_tag(device: str, tag: str) -> str:
@@ -19,7 +20,8 @@ def read_tag(device: str, tag: str) -> str:
     """
     drop_cache(device)
     words = (BLKID, "--probe", "--match-tag", tag, "--output", "value", device)
-    done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    if done.returncode and done.stderr:
-        raise OSError(done.stderr.strip())
-    return done.stdout.strip()
+    # While blkid waits in the kernel, the thread must stay busy. Otherwise each call would add one more process.
+    ended = ChildProgram(words, limit_s=PROGRAM_LIMIT_S, must_die=True).run_blocking()
+    if ended.status is None or (ended.status and ended.errors):
+        raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.words}")
+    return ended.output.decode(errors="replace").strip()

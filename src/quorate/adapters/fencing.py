@@ -8,11 +8,8 @@ end of the output is kept.
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import os
 import re
-import signal
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from pathlib import Path
@@ -22,6 +19,7 @@ from urllib.parse import quote, quote_plus
 from quorate.files.path_rights import command_problem
 from quorate.model.fencing import is_agent
 from quorate.ports.fencing import AgentAnswer
+from quorate.runtime.child_programs import ChildProgram
 
 PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
 MAX_REPORTED_CHARACTERS: Final = 400
@@ -53,43 +51,23 @@ class InstalledAgents:
         program = self._folder / agent
         if reason := command_problem((str(program),)):
             return AgentAnswer(None, f"{program} must not run as root, because {reason}")
-        try:
-            process = await asyncio.create_subprocess_exec(
-                str(program),
-                stdin=asyncio.subprocess.PIPE,
-                stdout=asyncio.subprocess.PIPE,
-                stderr=asyncio.subprocess.STDOUT,
-                env={"PATH": PATH, "LC_ALL": "C.UTF-8"},
-                cwd="/",
-                start_new_session=True,
-            )
-        except OSError as problem:
-            return AgentAnswer(None, f"{program} cannot be run: {problem.strerror}")
         lines = "".join(f"{name}={value}\n" for name, value in inputs.items())
         try:
-            async with asyncio.timeout(limit_s):
-                printed = await _communicate(process, lines.encode())
-        except TimeoutError:
-            return AgentAnswer(None, f"the fence agent did not end within {limit_s:g} s and was killed")
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            if process.returncode is None:
-                await asyncio.shield(process.wait())
-        return AgentAnswer(process.returncode, end_of_output(printed, inputs))
-
-
-async def _communicate(process: asyncio.subprocess.Process, lines: bytes) -> bytes:
-    """Send the agent its input, wait until it exits, and return the last part of its output."""
-    assert process.stdin is not None
-    assert process.stdout is not None
-    process.stdin.write(lines)
-    process.stdin.close()
-    printed = b""
-    while more := await process.stdout.read(MAX_OUTPUT_BYTES):
-        printed = (printed + more)[-MAX_OUTPUT_BYTES:]
-    await process.wait()
-    return printed
+            ended = await ChildProgram(
+                (str(program),),
+                limit_s=limit_s,
+                most_bytes=MAX_OUTPUT_BYTES,
+                keeps_end=True,
+                input=lines.encode(),
+                errors="in output",
+                environment={"PATH": PATH, "LC_ALL": "C.UTF-8"},
+                folder="/",
+            ).run()
+        except OSError as problem:
+            return AgentAnswer(None, f"{program} cannot be run: {problem.strerror}")
+        if ended.status is None:
+            return AgentAnswer(None, f"the fence agent {ended.words} and was killed")
+        return AgentAnswer(ended.status, end_of_output(ended.output, inputs))
 
 
 def end_of_output(printed: bytes, inputs: Mapping[str, str]) -> str:

@@ -16,12 +16,16 @@ from quorate.files.control_groups import control_group_folder, kill_processes_in
 from quorate.model.base import LocalValue
 from quorate.model.resources import unit_forms
 from quorate.model.resources.unit_forms import UnitForm
+from quorate.runtime.child_programs import ChildProgram
 
 RUNNING: Final = Path("/run/systemd/system")
 """This folder exists only if systemd is the first process of the machine (sd_booted(3))."""
 KILL_INTERVAL_S: Final = 0.02
 ANSWER_LIMIT_S: Final = 30.0
 """The longest wait for an answer of systemd, in seconds. It does not answer while it reloads or replaces itself."""
+RELOAD_LIMIT_S: Final = 180.0
+JOB_LIMIT_S: Final = 86_400.0
+"""The last limit for a start or stop. Usually the time limit of the unit or of the resource ends the wait."""
 RETRY_S: Final = 0.05
 
 _STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
@@ -125,17 +129,17 @@ def _slice_group(name: str) -> str:
 
 async def start_units(*units: str) -> None:
     """Start units together, and wait until systemd has finished their start. Raises SystemdFailed."""
-    await _systemctl("start", "--", *units)
+    await _systemctl("start", "--", *units, limit_s=JOB_LIMIT_S)
 
 
-async def stop_units(*units: str) -> None:
+async def stop_units(*units: str, limit_s: float = JOB_LIMIT_S) -> None:
     """Stop units one after the other, and wait until systemd has finished their stop. Raises SystemdFailed.
 
     While the machine shuts down, systemd has already planned this stop for later. The mode `ignore-dependencies` stops
-    a unit now.
+    a unit now. If a unit needs more than `limit_s`, systemd goes on with its stop, but the next units are not stopped.
     """
     for unit in units:
-        await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit)
+        await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, limit_s=limit_s)
 
 
 async def forget_failures(*units: str) -> None:
@@ -146,41 +150,32 @@ async def forget_failures(*units: str) -> None:
 
 async def reload() -> None:
     """Let systemd read the settings of all units again. Raises SystemdFailed. This can take seconds."""
-    await _systemctl("daemon-reload")
+    await _systemctl("daemon-reload", limit_s=RELOAD_LIMIT_S)
 
 
-async def _systemctl(*words: str) -> str:
+async def _systemctl(*words: str, limit_s: float = ANSWER_LIMIT_S) -> str:
     """Return what systemctl prints. Repeat the command while systemd cannot be reached, up to `ANSWER_LIMIT_S`."""
     for _ in range(round(ANSWER_LIMIT_S / RETRY_S)):
         try:
-            return await _run(words)
+            return await _run(words, limit_s)
         except SystemdFailed as problem:
             if not _NOT_REACHED.search(str(problem)):
                 raise
         await asyncio.sleep(RETRY_S)
-    return await _run(words)
+    return await _run(words, limit_s)
 
 
-async def _run(words: tuple[str, ...]) -> str:
+async def _run(words: tuple[str, ...], limit_s: float) -> str:
+    command = ("systemctl", "--no-pager", "--no-ask-password", *words)
     try:
-        process = await asyncio.create_subprocess_exec(
-            *("systemctl", "--no-pager", "--no-ask-password", *words),
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            env={**os.environ, "LC_ALL": "C"},
-        )
+        ended = await ChildProgram(command, limit_s=limit_s, environment={**os.environ, "LC_ALL": "C"}).run()
     except OSError as problem:
         raise SystemdFailed(f"systemctl cannot be started: {problem}") from problem
-    try:
-        output, errors = await process.communicate()
-    except asyncio.CancelledError:
-        with contextlib.suppress(ProcessLookupError):
-            process.kill()  # systemd goes on with its job
-        raise
-    if process.returncode:
-        raise SystemdFailed(" ".join(errors.decode(errors="replace").split()) or f"exit status {process.returncode}")
-    return output.decode(errors="replace")
+    if ended.status is None:  # systemd goes on with its job
+        raise SystemdFailed(f"systemctl {words[0]} {ended.words}")
+    if ended.status:
+        raise SystemdFailed(" ".join(ended.errors.decode(errors="replace").split()) or f"exit status {ended.status}")
+    return ended.output.decode(errors="replace")
 
 
 async def kill_unit(control_group: str) -> None:

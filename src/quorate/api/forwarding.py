@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 import ssl
 from collections.abc import Callable, Iterable, Mapping
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote, unquote
-
-import httpx2
 
 from quorate.certificates import read_certificate
 from quorate.control.execution.access import Caller, Role
@@ -19,12 +17,15 @@ from quorate.core.network.paths import PathState, best_networks_first
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
+from quorate.runtime.http_clients import HttpClient, HttpRequest, NoAnswer
 from quorate.runtime.overriding import override
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
 WITH_ROLE: Final = "x-quorate-role"
 CONNECT_LIMIT_S: Final = 2.5
-"""The time limit for a TCP connection, and again for its TLS handshake, in seconds."""
+"""The time limit for a TCP connection, and again for its TLS handshake, in seconds.
+
+No profile allows a longer round trip between two nodes."""
 FORWARD_LIMIT_S: Final = 10.0
 """The time limit for a whole request with its answer, in seconds."""
 ANSWER_LIMIT_BYTES: Final = 1 << 20
@@ -81,37 +82,34 @@ class Forwarder:
         if self._certificate is None:
             raise TemporarilyRefused(Refused([error("forwarding_without_certificate", where="node", node=node.name)]))
         headers = {"content-type": "application/json", **_headers_for(caller)}
-        limits = httpx2.Timeout(FORWARD_LIMIT_S, connect=CONNECT_LIMIT_S)
         tls = _tls_for(node.public_key, self._certificate)
         tried = list[str]()
-        async with httpx2.AsyncClient(verify=tls, trust_env=False, headers=headers, timeout=limits) as http:
+        async with contextlib.aclosing(HttpClient(tls)) as http:
             networks = best_networks_first(node.node, node.addresses, self._paths())
             for address in dict.fromkeys(node.addresses[network] for network in networks):
-                url = httpx2.URL(scheme="https", host=address, port=node.api_port, raw_path=target.encode("ascii"))
+                host = f"[{address}]" if ":" in address else address
+                request = HttpRequest(
+                    method,
+                    f"https://{host}:{node.api_port}{target}",
+                    limit_s=FORWARD_LIMIT_S,
+                    connect_s=CONNECT_LIMIT_S,
+                    most_bytes=ANSWER_LIMIT_BYTES,
+                    headers=headers,
+                    body=body,
+                )
                 try:
-                    async with asyncio.timeout(FORWARD_LIMIT_S), http.stream(method, url, content=body) as answer:
-                        return answer.status_code, await _read(answer)
-                except (httpx2.ConnectError, httpx2.ConnectTimeout) as problem:
-                    tried.append(f"{address} ({str(problem) or 'no answer'})")
-                except (httpx2.HTTPError, TimeoutError, ValueError) as problem:
-                    why = str(problem) or "no answer"
-                    raise ChangeOutcomeUnknown(
-                        Refused([error("answer_lost", where="node", receiver=node.name, problem=why)])
-                    ) from problem
+                    answer = await http.send(request)
+                except NoAnswer as problem:
+                    if problem.was_sent:
+                        lost = error("answer_lost", where="node", receiver=node.name, problem=problem)
+                        raise ChangeOutcomeUnknown(Refused([lost])) from problem
+                    tried.append(f"{address} ({problem})")
+                else:
+                    return answer.status, answer.content
         addresses = ", ".join(tried) or "none"
         raise TemporarilyRefused(
             Refused([error("node_unreachable", where="node", node=node.name, addresses=addresses)])
         )
-
-
-async def _read(answer: httpx2.Response) -> bytes:
-    """Return the body of an answer. Raise ValueError if it is too long."""
-    body = bytearray()
-    async for chunk in answer.aiter_bytes():
-        body += chunk
-        if len(body) > ANSWER_LIMIT_BYTES:
-            raise ValueError("the answer is too long")
-    return bytes(body)
 
 
 class _NodeConnection(ssl.SSLObject):

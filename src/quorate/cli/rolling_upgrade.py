@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-import subprocess
+import subprocess  # noqa: TID251 - the administrator's own commands use the terminal, and take their time
 import time
 from collections.abc import Callable
 from typing import Final, Literal

@@ -8,19 +8,21 @@ from __future__ import annotations
 
 import contextlib
 import socket
-import ssl
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from typing import Any, Final, Protocol
-
-import httpx2
 
 from quorate.client.answers import Answer, raise_problems
 from quorate.client.endpoints import Endpoint
 from quorate.client.known_servers import UNKNOWN_KEY, KnownServers
 from quorate.model.base import LocalValue
+from quorate.runtime.http_clients import BlockingHttpClient, HttpRequest, NoAnswer
 
 CONNECT_LIMIT_S: Final = 3.0
+TRANSFER_LIMIT_S: Final = 600.0
+"""How long an answer may take after it has begun. A backup can be large, and the network slow."""
+ANSWER_LIMIT_BYTES: Final = 1 << 30
+LINE_LIMIT_BYTES: Final = 16 << 20
 
 KEEP_ALIVE: Final = (
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
@@ -42,16 +44,19 @@ class Request(LocalValue, kw_only=True):
     content: bytes | None = None
     limit_s: float
 
-    def options(self) -> dict[str, Any]:
-        """Return the request as arguments of `httpx2`."""
-        return {
-            "method": self.method,
-            "url": self.path,
-            "params": dict(self.query) or None,
-            "headers": dict(self.headers),
-            "content": self.content,
-            "timeout": httpx2.Timeout(CONNECT_LIMIT_S, read=self.limit_s),
-        }
+    def to(self, url: str) -> HttpRequest:
+        """Return the request to the node at `url`, with all its limits."""
+        return HttpRequest(
+            self.method,
+            url.rstrip("/") + self.path,
+            limit_s=self.limit_s + TRANSFER_LIMIT_S,
+            connect_s=CONNECT_LIMIT_S,
+            silence_s=self.limit_s,
+            most_bytes=ANSWER_LIMIT_BYTES,
+            query=self.query,
+            headers=self.headers,
+            body=self.content,
+        )
 
 
 class LinkLost(Exception):
@@ -94,24 +99,23 @@ class BlockingLink:
     """A connection for programs without asyncio."""
 
     def __init__(self, endpoint: Endpoint) -> None:
-        transport = httpx2.HTTPTransport(**transport_options(endpoint))
-        self._http = httpx2.Client(transport=transport, base_url=endpoint.url, trust_env=False)
+        self._url, self._http = endpoint.url, BlockingHttpClient(**transport_options(endpoint))
 
     async def send(self, request: Request) -> Answer:
         """Return the answer to a request. Raise LinkLost."""
         with losses():
-            answer = self._http.request(**request.options())
-        return Answer(answer.status_code, answer.content)
+            answer = self._http.send(request.to(self._url))
+        return Answer(answer.status, answer.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
         """Yield the lines of an answer that has no end. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
-        with losses(), self._http.stream(**request.options()) as answer:
-            if answer.is_error:
-                raise_problems(Answer(answer.status_code, answer.read()))
-            for chunk in answer.iter_bytes():
+        with losses(), self._http.stream(request.to(self._url)) as answer:
+            for chunk in answer.iter_raw():
                 for line in lines.split(chunk):
-                    yield line
+                    if answer.is_success:
+                        yield line
+        raise_problems(Answer(answer.status_code, lines.rest))
 
     async def close(self) -> None:
         """Close the connection."""
@@ -130,36 +134,33 @@ class LineSplitter:
     """
 
     def __init__(self) -> None:
-        self._pending = b""
+        self.rest = b""
+        """What has come after the last line feed. A list of problems has no line feed."""
 
     def split(self, chunk: bytes) -> list[bytes]:
-        """Return the lines that are complete with this chunk."""
-        *lines, self._pending = (self._pending + chunk).split(b"\n")
+        """Return the lines that are complete with this chunk. Raise NoAnswer if a line is too long."""
+        *lines, self.rest = (self.rest + chunk).split(b"\n")
+        if len(self.rest) > LINE_LIMIT_BYTES:
+            raise NoAnswer(f"a line of the answer is longer than {LINE_LIMIT_BYTES} bytes")
         return lines
 
 
 @contextlib.contextmanager
 def losses() -> Iterator[None]:
-    """Turn the errors of httpx2 into LinkLost."""
+    """Turn NoAnswer into LinkLost."""
     try:
         yield
-    except httpx2.TransportError as problem:
-        was_sent = not isinstance(problem, httpx2.ConnectError | httpx2.ConnectTimeout)
-        is_silent = isinstance(problem, httpx2.ReadTimeout)
-        raise LinkLost(str(problem) or "no answer", was_sent=was_sent, is_silent=is_silent) from problem
-
-
-def without_tls() -> ssl.SSLContext:
-    """Return TLS settings for a local socket, which needs none. By default, httpx2 reads the system's authorities."""
-    return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    except NoAnswer as problem:
+        is_silent = problem.was_sent and problem.is_late
+        raise LinkLost(str(problem), was_sent=problem.was_sent, is_silent=is_silent) from problem
 
 
 def transport_options(endpoint: Endpoint) -> dict[str, Any]:
-    """Return the arguments for a transport of httpx2 that connects to this endpoint."""
+    """Return the arguments for an HTTP client that connects to this endpoint."""
     if endpoint.socket is not None:
-        return {"uds": str(endpoint.socket), "verify": without_tls()}
+        return {"uds": str(endpoint.socket), "tls": False}
     assert endpoint.profile is not None
     assert endpoint.profile_folder is not None
     context = KnownServers.with_keys(endpoint.profile.servers)
     context.load_cert_chain(endpoint.profile_folder / "client.pem", endpoint.profile_folder / "client.key")
-    return {"verify": context, "trust_env": False, "socket_options": KEEP_ALIVE}
+    return {"tls": context, "socket_options": KEEP_ALIVE}

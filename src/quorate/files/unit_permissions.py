@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-import subprocess
+import subprocess  # noqa: TID251 - the sentinel loads this module, and must not reach asyncio
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
@@ -76,7 +76,8 @@ def block_units() -> None:
         _write(block := path.with_name(BLOCK_FILE), _BLOCK_TEXT.format(path=block))
         path.unlink()
     if files:
-        subprocess.run(("systemctl", "daemon-reload"), stdin=subprocess.DEVNULL, check=False)
+        with contextlib.suppress(subprocess.TimeoutExpired):  # the next boot reads the files in any case
+            subprocess.run(("systemctl", "daemon-reload"), stdin=subprocess.DEVNULL, timeout=180, check=False)
 
 
 def blocked_units() -> dict[str, Path]:
@@ -147,4 +148,4 @@ def end_unit(unit: str, control_group: str) -> int:
     if not kill_processes_in(folder):
         return -1
     arguments = ("sh", "-c", _KILL_UNTIL_REMOVED, "sh", str(folder))
-    return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))
+    return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))  # noqa: TID251 - for the sentinel

@@ -6,8 +6,6 @@ node has made the file system, and they lead to any of several disks with the sa
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import errno
 import os
 from pathlib import Path
@@ -16,6 +14,7 @@ from typing import Final
 from quorate.adapters.file_systems import device_number
 from quorate.files.mounts import TAGS
 from quorate.files.paths import locate_file
+from quorate.runtime.child_programs import ChildProgram
 
 SEARCH_LIMIT_S: Final = 10.0
 """Seconds in which all disks of the machine must have told their names."""
@@ -41,23 +40,14 @@ async def find_device(name: str) -> str:
 
 async def _devices_with(tag: str) -> list[str]:
     """Return the devices with this UUID or label, except those that are only a part of another device."""
-    process = await asyncio.create_subprocess_exec(
-        *("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag),
-        stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE,
-    )
-    try:
-        async with asyncio.timeout(SEARCH_LIMIT_S):
-            output, _ = await process.communicate()
-    except TimeoutError:
+    command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
+    ended = await ChildProgram(command, limit_s=SEARCH_LIMIT_S).run()
+    if ended.status is None:
         words = "a disk of this node does not answer the search. A name below /dev/disk/by-id needs no search"
-        raise OSError(errno.EIO, words) from None
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            process.kill()
-    if process.returncode not in {0, _NOT_FOUND}:
-        raise OSError(errno.EIO, f"blkid has ended with status {process.returncode}")
-    return sorted(device for device in os.fsdecode(output).splitlines() if not _is_part(device))
+        raise OSError(errno.EIO, words)
+    if ended.status not in {0, _NOT_FOUND}:
+        raise OSError(errno.EIO, f"blkid {ended.words}")
+    return sorted(device for device in os.fsdecode(ended.output).splitlines() if not _is_part(device))
 
 
 def _is_part(device: str) -> bool:

@@ -7,6 +7,7 @@ The check runs beside the resource type, so it never waits for calls of the type
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from collections.abc import Callable
 from typing import Final, assert_never
@@ -112,7 +113,7 @@ async def _check(spec: Open, processes: Processes) -> None:
         case None:
             raise HealthCheckFailed("the check has a wrong form")
         case HttpCheck(url):
-            await _request(url)
+            await _request(url, 2 * spec.health_check_timeout_ms / 1000)  # the caller's limit comes first
         case TcpCheck(host, port):
             _, writer = await asyncio.open_connection(host, port)
             writer.close()
@@ -122,14 +123,12 @@ async def _check(spec: Open, processes: Processes) -> None:
             assert_never(unreachable)
 
 
-async def _request(url: str) -> None:
-    import httpx2  # most resource hosts need no HTTP client
+async def _request(url: str, limit_s: float) -> None:
+    from quorate.runtime.http_clients import HttpClient, HttpRequest  # most resource hosts need no HTTP client
 
-    # The check asks if the service works, not who answers. So certificates and proxies do not matter.
-    # The caller has the time limit.
-    client = httpx2.AsyncClient(verify=False, trust_env=False, timeout=None)
-    async with client, client.stream("GET", url) as answer:  # the body can have any size, and is not read
-        status = answer.status_code
+    # The check asks if the service works, not who answers. So certificates do not matter, and the body is not read.
+    async with contextlib.aclosing(HttpClient(tls=False)) as client:
+        status = (await client.send(HttpRequest("GET", url, limit_s=limit_s, most_bytes=0, cuts=True))).status
     if status >= FIRST_ERROR:
         raise HealthCheckFailed(f"HTTP status {status}")
 

@@ -31,6 +31,7 @@ from quorate.model.base import encode
 from quorate.resource_host.device_names import find_device
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.stored_values import refusal_words
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -39,6 +40,8 @@ from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, Mount
 from quorate.wire.holdings import FileSystemHolding, NetworkFileSystemHolding
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
+PROGRAM_LIMIT_S: Final = 86_400.0
+"""The last limit for `mount` and `umount`. Usually the time limit of the resource ends them."""
 ANSWER_LIMIT_S: Final = 5.0
 """Seconds in which the server of a network file system must answer."""
 CHECK_INTERVAL_S: Final = 0.02
@@ -106,17 +109,7 @@ class HostedMounts(Mounts):
         if not is_network_source(device):
             return True
         # The kernel can wait for the server without end, so another process asks.
-        process = await asyncio.create_subprocess_exec(
-            "stat", "--file-system", point, stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.DEVNULL
-        )
-        try:
-            async with asyncio.timeout(ANSWER_LIMIT_S):
-                return await process.wait() == 0
-        except TimeoutError:
-            return False
-        finally:
-            if process.returncode is None:
-                process.kill()
+        return (await ChildProgram(("stat", "--file-system", point), limit_s=ANSWER_LIMIT_S).run()).status == 0
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str) -> None:
@@ -329,23 +322,15 @@ async def _mount_by_detour(folder: int, *words: str) -> str:
 
 async def _run(*words: str, folders: tuple[int, ...] = ()) -> str:
     """Run a program that inherits the descriptors `folders`. Return "" if it has succeeded, or what it has printed."""
-    process = await asyncio.create_subprocess_exec(
-        *words,
-        stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.STDOUT,
-        pass_fds=folders,
-        process_group=0,
-    )
-    try:
-        output, _ = await process.communicate()
-    except asyncio.CancelledError:  # otherwise the mount could appear after the resource has stopped
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        await process.wait()
-        raise
-    return (
-        " ".join(output.decode(errors="replace").split()) or f"status {process.returncode}"
-        if process.returncode
-        else ""
-    )
+    ended = await ChildProgram(
+        words,
+        limit_s=PROGRAM_LIMIT_S,
+        keeps_end=True,
+        errors="in output",
+        descriptors=folders,
+        leaves_children=True,
+        must_die=True,  # otherwise the mount could appear after the resource has stopped
+    ).run()
+    if ended.status is None:
+        return f"{words[0]} {ended.words}"
+    return " ".join(ended.output.decode(errors="replace").split()) or f"status {ended.status}" if ended.status else ""

@@ -29,10 +29,10 @@ from typing import ClassVar, Final
 from quorate.model.resources.agents import TYPE_PREFIX, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import Manifest, Objection
-from quorate.resources.limited_output import run_program
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.ocf_metadata import ROOT, AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
 from quorate.sdk.resource_type import (
@@ -314,10 +314,13 @@ class OcfAgent(SandboxedService):
         command = (str(agent_path(cls.provider, cls.agent)), VALIDATE)
         environment = {"LANG": "C.UTF-8", **cls._variables(VALIDATE, name, values)}
         try:
-            exit_code, output = run_program(command, VALIDATE_LIMIT_S, environment)
+            ended = ChildProgram(
+                command, limit_s=VALIDATE_LIMIT_S, errors="in output", environment=environment
+            ).run_blocking()
         except OSError:
             return None
-        end = CallEnd(exit_code=exit_code, output=output.decode(errors="replace"))
+        exit_code = None if ended.status is None or ended.status < 0 else ended.status
+        end = CallEnd(exit_code=exit_code, output=ended.output.decode(errors="replace"))
         ignored = WITHOUT_CHECK | ({2} if f"{cls.provider}:{cls.agent}" in REFUSES_DEFAULTS else set())
         if exit_code in RUNS | ignored:
             return None

@@ -18,7 +18,7 @@ from xml.etree import ElementTree as ET
 
 from quorate.files.path_rights import change_problem
 from quorate.model.base import LocalValue
-from quorate.resources.limited_output import LARGEST_OUTPUT, output_of
+from quorate.runtime.child_programs import MOST_BYTES, ChildProgram
 
 ROOT: Final = Path("/usr/lib/ocf")
 ANSWER_LIMIT_S: Final = 10.0
@@ -89,8 +89,9 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
     del size, changed_ns  # a changed file is another entry of the cache
     environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(ROOT)}
     environment |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": path.name, "HA_LOGFACILITY": "none"}
+    program = ChildProgram((str(path), "meta-data"), limit_s=ANSWER_LIMIT_S, errors="dropped", environment=environment)
     try:
-        output = output_of((str(path), "meta-data"), ANSWER_LIMIT_S, environment)
+        output = program.run_blocking().output
     except OSError as problem:
         raise AgentUnusable(f"{path} does not describe itself: {problem}") from problem
     return read_metadata(output, str(path))
@@ -98,7 +99,7 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
 
 def read_metadata(text: bytes, place: str) -> AgentMetadata:
     """Return the metadata in an answer of an agent. Raises AgentUnusable. `place` names the agent in the error."""
-    if len(text) > LARGEST_OUTPUT or b"<!ENTITY" in text:
+    if len(text) > MOST_BYTES or b"<!ENTITY" in text:
         raise AgentUnusable(f"the metadata of {place} are too large, or define entities")
     try:
         root = ET.fromstring(text.strip())  # noqa: S314 - entities are refused, and root has written the agent

@@ -27,7 +27,7 @@ from quorate.files.path_rights import change_problem
 from quorate.model.base import Damaged, Value, decode, encode, prepared, replace
 from quorate.model.problems import has_errors, quoted
 from quorate.model.resources.resource_type import Manifest, check_manifest
-from quorate.resources.limited_output import output_of
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 from quorate.sdk.resource_type import ResourceType
 
@@ -198,7 +198,8 @@ def _ask(name: str, version: str) -> ManifestAnswer:
     Raise _NoAnswer if there is no answer. This result is not kept in the cache.
     """
     del version
-    text = output_of(python_module("quorate.resources.manifest_reader", name), ANSWER_LIMIT_S)
+    words = python_module("quorate.resources.manifest_reader", name)
+    text = ChildProgram(words, limit_s=ANSWER_LIMIT_S, errors="dropped").run_blocking().output
     try:
         return msgspec.json.decode(text, type=prepared(ManifestAnswer))
     except msgspec.DecodeError:

@@ -13,10 +13,11 @@ from contextvars import ContextVar
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Final
 
-import httpx2
+import httpx2  # noqa: TID251 - this module is the one way
 
 from quorate.runtime.clock import boot_time_s
 
+Options = tuple[tuple[int, int, int], ...]
 _end_s: Final = ContextVar[float | None]("end_s", default=None)
 """When the blocking request of this thread must end."""
 
@@ -64,13 +65,22 @@ class HttpAnswer:
 class HttpClient:
     """A client for coroutines. Call `aclose` after use.
 
-    `tls` is True for the authorities of the system, and False to accept any server. `transport` has the further
-    arguments of httpx2's transport, such as `uds`.
+    `tls` is True for the authorities of the system, and False to accept any server. An unused connection is kept for
+    `keep_s`. `uds` is the path of a Unix socket that gets all requests.
     """
 
-    def __init__(self, tls: ssl.SSLContext | bool, **transport: Any) -> None:  # noqa: ANN401
-        transport = {"verify": tls, "trust_env": False, **transport}
-        self._http = httpx2.AsyncClient(transport=httpx2.AsyncHTTPTransport(**transport), trust_env=False)
+    def __init__(
+        self,
+        tls: ssl.SSLContext | bool,
+        *,
+        most_connections: int = 100,
+        keep_s: float = 5.0,
+        uds: str | None = None,
+        socket_options: Options = (),
+    ) -> None:
+        limits = httpx2.Limits(max_connections=most_connections, keepalive_expiry=keep_s)
+        pool = httpx2.AsyncHTTPTransport(tls, trust_env=False, limits=limits, uds=uds, socket_options=socket_options)
+        self._http = httpx2.AsyncClient(transport=pool, trust_env=False)
 
     async def aclose(self) -> None:
         """Close all connections."""
@@ -109,9 +119,16 @@ class HttpClient:
 class BlockingHttpClient:
     """The same as `HttpClient`, for code outside an event loop. Call `close` after use."""
 
-    def __init__(self, tls: ssl.SSLContext | bool, **transport: Any) -> None:  # noqa: ANN401
-        transport = {"verify": tls, "trust_env": False, **transport}
-        self._http = httpx2.Client(transport=httpx2.HTTPTransport(**transport), trust_env=False)
+    def __init__(
+        self,
+        tls: ssl.SSLContext | bool,
+        *,
+        uds: str | None = None,
+        socket_options: Options = (),
+        proxy: str | None = None,
+    ) -> None:
+        pool = httpx2.HTTPTransport(tls, trust_env=False, uds=uds, socket_options=socket_options, proxy=proxy)
+        self._http = httpx2.Client(transport=pool, trust_env=False)
 
     def close(self) -> None:
         """Close all connections."""

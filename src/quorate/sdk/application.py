@@ -6,12 +6,13 @@ This module needs only Python's standard library. So a program can import it, or
 from __future__ import annotations
 
 import contextlib
-import http.client
 import json
 import os
 import socket
 import time
 from collections.abc import Iterator
+from http import HTTPStatus
+from http.client import HTTPConnection  # noqa: TID251 - programs copy this file, and have only the standard library
 from typing import Any
 from urllib.parse import quote
 
@@ -65,7 +66,7 @@ class Cluster:
         try:
             return self._ask("GET", f"keys/{quote(key)}")
         except ClusterRefused as refused:
-            if refused.status != http.client.NOT_FOUND:
+            if refused.status != HTTPStatus.NOT_FOUND:
                 raise
             return b"", "0"
 
@@ -95,7 +96,7 @@ class Cluster:
                 self._ask("PUT", f"locks/{quote(name)}")
                 break
             except ClusterRefused as refused:
-                if refused.status != http.client.CONFLICT:
+                if refused.status != HTTPStatus.CONFLICT:
                     raise
                 time.sleep(LOCK_RETRY_S)
         try:
@@ -107,7 +108,7 @@ class Cluster:
         self, method: str, path: str, body: bytes = b"", version: str = "", limit_s: float | None = ANSWER_LIMIT_S
     ) -> tuple[bytes, str]:
         """Send a request. Return the body of the answer, and the version of the key. Raises OSError, ClusterRefused."""
-        connection = http.client.HTTPConnection("cluster")
+        connection = HTTPConnection("cluster")
         connection.sock = socket.socket(socket.AF_UNIX)
         with contextlib.closing(connection):
             connection.sock.settimeout(limit_s)
@@ -115,7 +116,7 @@ class Cluster:
             connection.request(method, f"/v1/{path}", body, {"If-Match": version} if version else {})
             answer = connection.getresponse()
             content = answer.read()
-        if answer.status >= http.client.BAD_REQUEST:
+        if answer.status >= HTTPStatus.BAD_REQUEST:
             problem = json.loads(content)["problems"][0]
             raise ClusterRefused(answer.status, problem["code"], f"{problem['what']}; {problem['remedy']}")
         return content, (answer.headers["ETag"] or "").strip('"')

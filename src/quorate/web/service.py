@@ -9,10 +9,9 @@ from types import TracebackType
 from typing import Final, Self, TypeVar
 from urllib.parse import quote
 
-import httpx2
-
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Problem, error
+from quorate.runtime.http_clients import HttpClient, HttpRequest, NoAnswer
 from quorate.schema.alerts import AlertTest
 from quorate.schema.can_run import CanRunAnswer, question_about
 from quorate.schema.changes import ChangeResponse
@@ -31,6 +30,8 @@ EVENTS_SILENCE_S: Final = 30.0
 MAX_CONNECTIONS: Final = 64
 KEEP_ALIVE_S: Final = 2.0
 """An idle connection is not used again after this time, because the service closes it soon."""
+ANSWER_LIMIT_BYTES: Final = 64 << 20
+SERVICE_URL: Final = "http://service"
 SIGN_IN_PATH: Final = "/v1/sign-in"
 V = TypeVar("V", bound=Value)
 
@@ -47,9 +48,7 @@ class Service:
     """The service of this node."""
 
     def __init__(self, socket: Path) -> None:
-        limits = httpx2.Limits(max_connections=MAX_CONNECTIONS, keepalive_expiry=KEEP_ALIVE_S)
-        transport = httpx2.AsyncHTTPTransport(uds=str(socket), limits=limits)
-        self._http = httpx2.AsyncClient(transport=transport, base_url="http://service", timeout=LIMIT_S)
+        self._http = HttpClient(tls=False, uds=str(socket), most_connections=MAX_CONNECTIONS, keep_s=KEEP_ALIVE_S)
 
     async def __aenter__(self) -> Self:
         return self
@@ -92,18 +91,18 @@ class Service:
     async def changes(self, session: str) -> AsyncIterator[DatabaseChange | None]:
         """Yield None at the beginning, and then each change of the database. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
+        url = f"{SERVICE_URL}/v1/events?changes=true"
+        request = HttpRequest("GET", url, limit_s=EVENTS_SILENCE_S, most_bytes=ANSWER_LIMIT_BYTES, headers=headers)
         try:
-            async with self._http.stream(
-                "GET", "/v1/events", params={"changes": "true"}, headers=headers, timeout=EVENTS_SILENCE_S
-            ) as answer:
+            async with self._http.stream(request) as answer:
                 if answer.status_code >= 300:
                     raise NotDone(answer.status_code, ())
                 yield None
                 async for line in answer.aiter_lines():
                     if line.startswith("data:"):
                         yield decode(line.removeprefix("data:").encode(), DatabaseChange, "event")
-        except httpx2.HTTPError as problem:
-            raise NotDone(503, (error("service_silent", problem=str(problem) or type(problem).__name__),)) from problem
+        except NoAnswer as problem:
+            raise NotDone(503, (error("service_silent", problem=problem),)) from problem
 
     async def sign_in(self, request: SignInRequest) -> SignInAnswer:
         """Begin a session. Raises NotDone."""
@@ -135,12 +134,21 @@ class Service:
         body: bytes | None = None,
     ) -> bytes:
         headers = {"authorization": f"Bearer {session}"} if session else {}
+        request = HttpRequest(
+            method,
+            SERVICE_URL + path,
+            limit_s=LIMIT_S,
+            most_bytes=ANSWER_LIMIT_BYTES,
+            query=query,
+            headers=headers,
+            body=body,
+        )
         try:
-            answer = await self._http.request(method, path, params=dict(query or {}), content=body, headers=headers)
-        except httpx2.HTTPError as problem:
-            raise NotDone(503, (error("service_silent", problem=str(problem) or type(problem).__name__),)) from problem
-        if answer.status_code >= 300:
-            raise NotDone(answer.status_code, decode(answer.content, ProblemDocument, "answer").problems)
+            answer = await self._http.send(request)
+        except NoAnswer as problem:
+            raise NotDone(503, (error("service_silent", problem=problem),)) from problem
+        if answer.status >= 300:
+            raise NotDone(answer.status, decode(answer.content, ProblemDocument, "answer").problems)
         return answer.content
 
 

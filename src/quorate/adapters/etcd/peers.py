@@ -18,6 +18,8 @@ from quorate.model.base import DECODING_ERRORS, Damaged, LocalValue, decode, rep
 from quorate.model.quorum.witness_host import WitnessStatus
 
 LIMIT_S: Final = 1.0
+"""The limit for each of the three round trips of a request. It is longer than `connect_limit_s` of every profile."""
+MOST_BYTES: Final = 1 << 20
 
 
 class _PeerMember(msgspec.Struct, frozen=True, kw_only=True):
@@ -50,9 +52,9 @@ class Peers:
     """Sends requests to the peer ports of members. Call `aclose` after use."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
-        import httpx2  # most nodes ask no peer port, and should start fast
+        from quorate.runtime.http_clients import HttpClient  # most nodes ask no peer port, and should start fast
 
-        self._client = httpx2.AsyncClient(verify=tls, trust_env=False, timeout=LIMIT_S)
+        self._client = HttpClient(tls)
 
     async def aclose(self) -> None:
         """Close every connection to a peer port."""
@@ -71,17 +73,18 @@ class Peers:
 
     async def _get(self, url: str) -> tuple[bytes, bytes]:
         """Return the content of an answer, and the certificate of the machine that answered."""
-        import httpx2
+        from quorate.runtime.http_clients import HttpRequest, NoAnswer
 
+        request = HttpRequest(
+            "GET", url, limit_s=3 * LIMIT_S, connect_s=LIMIT_S, silence_s=LIMIT_S, most_bytes=MOST_BYTES
+        )
         try:
-            async with self._client.stream("GET", url) as answer:
-                certificate = answer.extensions["network_stream"].get_extra_info("ssl_object").getpeercert(True)
-                await answer.aread()
-        except (httpx2.HTTPError, ssl.SSLError, OSError) as problem:
-            raise PeerUnreachable(f"{url}: {type(problem).__name__}: {problem}") from problem
-        if answer.status_code != 200:
-            raise PeerUnreachable(f"{url}: status {answer.status_code}")
-        return answer.content, certificate
+            answer = await self._client.send(request)
+        except NoAnswer as problem:
+            raise PeerUnreachable(f"{url}: {problem}") from problem
+        if answer.status != 200:
+            raise PeerUnreachable(f"{url}: status {answer.status}")
+        return answer.content, answer.certificate
 
 
 def read_answer(body: bytes) -> PeerAnswer:

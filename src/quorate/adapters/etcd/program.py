@@ -7,14 +7,10 @@ sentinel starts and ends the process of etcd.
 
 from __future__ import annotations
 
-import contextlib
 import shutil
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
-
-if TYPE_CHECKING:
-    import asyncio
+from typing import Literal
 
 from quorate.model.base import LocalValue
 
@@ -144,21 +140,6 @@ def argv(settings: MemberSettings, binary: Path = BUNDLED_BINARY) -> list[str]:
 def command(settings: MemberSettings, binary: Path) -> tuple[str, ...]:
     """Return the command line of `argv`, with one scheduler thread: an idle leader then needs a quarter less time."""
     return ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, binary))
-
-
-async def end_process(process: asyncio.subprocess.Process, limit_s: float) -> None:
-    """End the process of a member, with SIGKILL if it still runs `limit_s` after SIGTERM. Return when it has ended."""
-    import asyncio  # every start of a node loads this module, but not asyncio
-
-    with contextlib.suppress(ProcessLookupError):
-        if limit_s > 0:
-            process.terminate()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(limit_s):
-                    await process.wait()
-        if process.returncode is None:
-            process.kill()
-    await process.wait()
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:

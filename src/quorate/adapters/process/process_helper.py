@@ -62,7 +62,7 @@ class Helper:
             helper_end.set_inheritable(True)
             words = [sys.executable, "-I", "-S", "-c", _HELPER_CODE, _SOURCE_ROOT]
             words += [str(helper_end.fileno()), str(os.getpid()), *self._arguments]
-            self.pid = os.posix_spawn(sys.executable, words, os.environ, setsigmask=())
+            self.pid = os.posix_spawn(sys.executable, words, os.environ, setsigmask=())  # noqa: TID251 - the sandbox helper
         self._handle = os.pidfd_open(self.pid)
         self._started_s = self._loop.time()
         self._loop.add_reader(self._handle, self._ended)

@@ -18,6 +18,7 @@ import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
+from urllib.parse import urlsplit
 
 from quorate.adapters.quorum_storage.object_opening import Opened, open_store
 from quorate.adapters.quorum_storage.witness_credentials import Credentials
@@ -174,11 +175,16 @@ class Bucket:
 
         obstore would send a batch of deletions to the whole account, but the signature is valid only for one container.
         """
-        import httpx2
+        from urllib.request import getproxies, proxy_bypass  # noqa: TID251 - they send no request
+
+        from quorate.runtime.http_clients import BlockingHttpClient, HttpRequest
 
         assert isinstance(self._address, AzureAddress)
         url = f"{self._address.endpoint}/{self._address.container}/{self.key(name)}?{opened.sas_token}"
-        status = httpx2.delete(url, timeout=self._limit_s, verify=opened.context or True).status_code
+        place = urlsplit(url)  # obstore uses the proxy of the environment, and this request must take the same way
+        proxy = None if proxy_bypass(place.netloc) else getproxies().get(place.scheme)
+        with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
+            status = http.send(HttpRequest("DELETE", url, limit_s=self._limit_s, most_bytes=0, cuts=True)).status
         if status in {401, 403}:
             raise BucketDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
         if status >= 300 and status != 404:

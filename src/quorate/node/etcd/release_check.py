@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 from typing import Final
 
 from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, EtcdMissing, find_binary
 from quorate.model.problems import Problem, error
+from quorate.runtime.child_programs import ChildProgram
 
 ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
 """The releases that `check_version` accepts, in words."""
@@ -45,14 +45,12 @@ def refused_release(named: str) -> Problem | None:
         return None
     binary = named or str(find_binary(os.environ))
     try:
-        done = subprocess.run(
-            (binary, "--version"), capture_output=True, text=True, errors="replace", timeout=ANSWER_LIMIT_S, check=False
-        )
-        why = check_version(done.stdout)
-    except subprocess.TimeoutExpired:
-        return None  # the machine is too busy to answer, which must not keep a node from starting
+        ended = ChildProgram((binary, "--version"), limit_s=ANSWER_LIMIT_S).run_blocking()
     except OSError:
         return error("etcd_not_executable", where=binary, file=binary)
+    if ended.status is None:
+        return None  # the machine is too busy to answer, which must not keep a node from starting
+    why = check_version(ended.output.decode(errors="replace"))
     return error("etcd_release_refused", where=binary, reason=why, accepted=ACCEPTED_RELEASES) if why else None
 
 

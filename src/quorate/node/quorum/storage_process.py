@@ -23,7 +23,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.program import end_process
 from quorate.adapters.quorum_storage.opening import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
@@ -43,6 +42,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.quorum.storage_server import QuorumStorageServer
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Evidence, Progress, QuorumStorage, StorageLost
+from quorate.runtime.child_programs import end_owned, start_owned
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
 from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder
@@ -84,9 +84,7 @@ class QuorumMember:
         """
         words = [word.replace(DATA_FOLDER, str(folder)) for word in argv]
         self._started_at = boot_time_s()
-        self._process = await asyncio.create_subprocess_exec(
-            "setpriv", "--pdeathsig", "KILL", "--", *words, stdin=asyncio.subprocess.DEVNULL, pass_fds=descriptors
-        )
+        self._process = await start_owned(words, descriptors=descriptors)
         self._watch = asyncio.create_task(self._wait(self._process), name="quorum member")
 
     async def end(self, *, limit_s: float) -> None:
@@ -97,8 +95,8 @@ class QuorumMember:
         process, watch = self._process, self._watch
         if process is None or watch is None:
             return
-        await end_process(process, limit_s)
-        await watch
+        await end_owned(process, limit_s)
+        await watch  # without a limit: the storage must not be released while the member can still write
 
     async def _wait(self, process: asyncio.subprocess.Process) -> None:
         await process.wait()

@@ -217,7 +217,8 @@ def _end_unit(holding: UnitHolding) -> int:
             return kernel.timer(UNIT_STOP_CHECK_S)
         words = python_module("quorate.resource_host.unit_stop", holding.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
-        return os.pidfd_open(os.posix_spawn(words[0], words, os.environ, file_actions=lock, setsigmask=()))
+        pid = os.posix_spawn(words[0], words, os.environ, file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
+        return os.pidfd_open(pid)
 
 
 def _end_process(holding: ProcessHolding) -> int:

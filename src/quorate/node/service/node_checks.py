@@ -7,13 +7,11 @@ that does not answer.
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import os
-import signal
 from typing import Final
 
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 
 LIMIT_S: Final = 2.0
@@ -30,23 +28,10 @@ class NodeChecks:
 
     async def answer(self, question: NodeQuestion) -> NodeAnswer | None:
         """Return the answer of the resource type, or None if it does not answer in time."""
+        words = python_module("quorate.resource_host.node_check")
+        program = ChildProgram(words, limit_s=self._limit_s, input=encode(question), errors="dropped")
         try:
             async with asyncio.timeout(self._limit_s), self._slots:
-                return decode(await _ask(question), NodeAnswer, "answer")
+                return decode((await program.run()).output, NodeAnswer, "answer")
         except (TimeoutError, OSError, Damaged):
             return None
-
-
-async def _ask(question: NodeQuestion) -> bytes:
-    process = await asyncio.create_subprocess_exec(
-        *python_module("quorate.resource_host.node_check"),
-        stdin=asyncio.subprocess.PIPE,
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.DEVNULL,
-        start_new_session=True,
-    )
-    try:
-        return (await process.communicate(encode(question)))[0]
-    finally:
-        with contextlib.suppress(ProcessLookupError):  # also ends what the type has started
-            os.killpg(process.pid, signal.SIGKILL)

@@ -9,7 +9,6 @@ import gzip
 import json
 import os
 import re
-import subprocess
 import time
 from collections.abc import Iterable
 from datetime import UTC, datetime
@@ -21,12 +20,14 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Refused, error, quoted
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 from quorate.schema.support import LogFile, LogPart, LogRequest, MachineDescription
 
 PART_BYTES: Final = 1 << 21
 """The size of a part before it is compressed. An answer of a node may have 1 MiB, and logs become ten times smaller."""
 PROGRAM_LIMIT_S: Final = 5.0
+PROGRAM_LIMIT_BYTES: Final = 32 << 20
 SHORTEST_SECRET: Final = 4
 """Shorter secrets are not searched for, because they would occur everywhere."""
 PROGRAMS: Final = {
@@ -150,10 +151,13 @@ def _journal(end_us: int, most: int) -> list[tuple[int, str]]:
 
 def _output(words: tuple[str, ...]) -> str:
     try:
-        done = subprocess.run(words, capture_output=True, text=True, timeout=PROGRAM_LIMIT_S, check=False)
-    except (OSError, subprocess.TimeoutExpired) as problem:
+        ended = ChildProgram(words, limit_s=PROGRAM_LIMIT_S, most_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
+    except OSError as problem:
         return f"{words[0]}: {problem}\n"
-    return done.stdout + done.stderr
+    if ended.status is None:
+        whole_lines = ended.output[: ended.output.rfind(b"\n") + 1]
+        return f"{whole_lines.decode(errors='replace')}{words[0]} {ended.words}\n"
+    return (ended.output + ended.errors).decode(errors="replace")
 
 
 def _content(path: Path) -> str:

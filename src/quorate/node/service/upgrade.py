@@ -20,6 +20,7 @@ from quorate.model.versions import Software
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.processor_priority import NICE
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
@@ -153,25 +154,12 @@ async def _run(python: str, limit_s: float, module: str, *arguments: str) -> byt
     # The service has priority over the programs of resources. A trial is not urgent, so it must not delay them.
     command = ("nice", "-n", str(-NICE), python, *python_module(module, *arguments)[1:])
     try:
-        process = await asyncio.create_subprocess_exec(
-            *command,
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            start_new_session=True,  # the kernel first divides the processors between sessions
-        )
+        ended = await ChildProgram(command, limit_s=limit_s).run()
     except OSError as problem:
         raise Refusal(f"the next release cannot be tried: {problem}") from problem
-    try:
-        async with asyncio.timeout(limit_s):
-            output, errors = await process.communicate()
-    except TimeoutError:
-        raise Refusal(f"{module} did not end within {limit_s:.0f} s") from None
-    finally:
-        if process.returncode is None:
-            process.kill()
-            await process.wait()
-    if process.returncode:
-        lines = errors.decode(errors="replace").strip().splitlines()
-        raise Refusal(f"the next release does not start: {lines[-1] if lines else f'status {process.returncode}'}")
-    return output
+    if ended.status is None:
+        raise Refusal(f"{module} {ended.words}")
+    if ended.status:
+        lines = ended.errors.decode(errors="replace").strip().splitlines()
+        raise Refusal(f"the next release does not start: {lines[-1] if lines else f'status {ended.status}'}")
+    return ended.output

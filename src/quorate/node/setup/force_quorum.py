@@ -27,7 +27,7 @@ from typing import Final
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import argv, end_process
+from quorate.adapters.etcd.program import argv
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.routes import Routes
 from quorate.core.authority.timings import PROFILES
@@ -53,6 +53,7 @@ from quorate.node.setup.force_quorum_plan import Plan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
+from quorate.runtime.child_programs import end_owned, start_owned
 from quorate.runtime.threads import in_thread
 
 RECORD_LIMIT_S: Final = 10.0
@@ -204,14 +205,10 @@ async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -
             log = await in_thread((folder / f"{member_name(spec.node)}.log").open, "wb")
             with log:
                 running.logs.append(Path(log.name))
-                running.processes.append(
-                    await asyncio.create_subprocess_exec(
-                        *("setpriv", "--pdeathsig", "KILL", "--", *argv(settings, binary)), stdout=log, stderr=log
-                    )
-                )
+                running.processes.append(await start_owned(argv(settings, binary), output=log))
         yield running
     finally:
-        await asyncio.gather(*(end_process(process, END_LIMIT_S) for process in running.processes))
+        await asyncio.gather(*(end_owned(process, END_LIMIT_S) for process in running.processes))
 
 
 async def _listed_members(file_paths: FilePaths, plan: Plan) -> PeerList:

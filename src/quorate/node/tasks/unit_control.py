@@ -27,6 +27,9 @@ from quorate.runtime.threads import in_thread
 CHECK_INTERVAL_S: Final = 30.0
 """Seconds between checks if the database does not change. Somebody may install or start a unit meanwhile."""
 RETRY_S: Final = 1.0
+STOP_WAIT_S: Final = 2.0
+"""The longest wait for the stop of a unit. A slower unit counts as running until a later check, so that it does not
+keep this node from controlling and reporting the other units."""
 
 
 class UnitControlTask:
@@ -38,6 +41,8 @@ class UnitControlTask:
         self._has_systemd = context.file_paths.is_machine and systemd.is_running()
         """False for a node that is only a process among others on its machine, as in a lab without namespaces."""
         self._must_reload = False
+        self._stopping = set[str]()
+        """The units whose stop has not finished at the last check."""
 
     async def run(self) -> None:
         """Keep control of the units, and keep this node's report in the database up to date. Never returns."""
@@ -46,7 +51,7 @@ class UnitControlTask:
             if not self._context.is_up():
                 continue  # the admission of this node wakes this task again
             try:
-                settled = await self._report(await self._take_control())
+                settled = await self._report(await self._take_control()) and not self._stopping
             except (OSError, SystemdFailed, StoreError) as problem:
                 log.warning("unit control", detail=f"not all units are under the control of the cluster: {problem}")
                 settled = False
@@ -72,25 +77,33 @@ class UnitControlTask:
         if self._must_reload:
             await systemd.reload()
             self._must_reload = False
-        for unit, form in forms.items():
-            if form.members:
-                states[unit] = await self._state(unit, form, wanted[unit], runs=found[unit][0].runs)
+        running = {
+            unit: form
+            for unit, form in forms.items()
+            if form.members and await _runs_outside(unit, form, runs=found[unit][0].runs)
+        }
+        to_stop = [unit for unit in running if self._runs_elsewhere(wanted[unit])]
+        stopped = await asyncio.gather(*(self._stop(unit, running[unit]) for unit in to_stop))
+        self._stopping = {unit for unit, is_done in zip(to_stop, stopped, strict=True) if not is_done}
+        states |= {unit: "controlled" for unit, form in forms.items() if form.members}
+        states |= {unit: "running" for unit in running if unit not in to_stop or unit in self._stopping}
         unusable = {unit: why for unit, form in forms.items() if (why := form.fault or form.refusal)}
         states |= {unit: "missing" for unit in unusable if states[unit] != "running"}
         needs_stop = {unit: form.needs_stop for unit, form in forms.items() if form.needs_stop}
         return replace(fact, units=states, unusable=unusable, needs_stop=needs_stop)
 
-    async def _state(self, unit: str, form: UnitForm, group: str, *, runs: bool) -> UnitState:
-        """Return the state of a unit. Stop it first if it runs outside of the cluster, and its group runs elsewhere."""
-        if permission_path(unit).exists():
-            return "controlled"
-        if not runs and not [one for one in form.members if one != unit and (await systemd.unit_status(one)).runs]:
-            return "controlled"
-        if not self._runs_elsewhere(group):
-            return "running"
-        log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")
-        await systemd.stop_units(*form.members)
-        return "controlled"
+    async def _stop(self, unit: str, form: UnitForm) -> bool:
+        """Stop a unit that runs outside of the cluster. Return False if the stop has not finished yet."""
+        is_first_attempt = unit not in self._stopping
+        if is_first_attempt:
+            log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")
+        try:
+            await systemd.stop_units(*form.members, limit_s=STOP_WAIT_S)
+        except SystemdFailed as problem:
+            if is_first_attempt:
+                log.warning("unit control", detail=f"{unit} has not stopped yet: {problem}")
+            return False
+        return True
 
     def _runs_elsewhere(self, group: str) -> bool:
         """Return True if the group should be online on another node."""
@@ -109,3 +122,10 @@ class UnitControlTask:
         if (known.record if known is not None else None) == fact or (known is None and not fact.units):
             return True
         return await write_report(context, "units", known, fact)
+
+
+async def _runs_outside(unit: str, form: UnitForm, *, runs: bool) -> bool:
+    """Return True if the unit, or a unit that belongs to it, runs although the cluster has not started it."""
+    if permission_path(unit).exists():
+        return False
+    return runs or bool([one for one in form.members if one != unit and (await systemd.unit_status(one)).runs])

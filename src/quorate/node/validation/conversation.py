@@ -9,6 +9,7 @@ from typing import Final, TypeVar
 
 from quorate.model.base import Damaged, Value, decode
 from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
+from quorate.runtime.child_programs import end_owned, start_owned
 
 V = TypeVar("V", bound=Value)
 ERROR_LENGTH: Final = 300
@@ -65,27 +66,24 @@ class Conversation:
         """End the conversation, and so the command on the machine."""
         self._questions.close()
         if self._process is not None:
-            try:
+            with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(1.0):
                     await self._process.wait()
-            except TimeoutError:
-                with contextlib.suppress(ProcessLookupError):
-                    self._process.kill()
-                await self._process.wait()
+            await end_owned(self._process, 0)
 
     async def _last_error(self) -> str:
         errors = self._process.stderr if self._process is not None else None
-        words = (await errors.read()).decode(errors="replace").split() if errors is not None else []
+        printed = b""
+        while errors is not None and (more := await errors.read(LINE_LIMIT_BYTES)):
+            printed = (printed + more)[-LINE_LIMIT_BYTES:]
+        words = printed.decode(errors="replace").split()
         return " ".join(words)[-ERROR_LENGTH:] or "it ended without an answer"
 
 
 async def run_command(words: Sequence[str]) -> Conversation:
     """Start a command that runs `quorate validate --answer` on a machine. Raises Silent."""
-    pipe = asyncio.subprocess.PIPE
     try:
-        process = await asyncio.create_subprocess_exec(
-            *words, stdin=pipe, stdout=pipe, stderr=pipe, limit=LINE_LIMIT_BYTES, start_new_session=True
-        )
+        process = await start_owned(words, line_bytes=LINE_LIMIT_BYTES)
     except OSError as problem:
         raise Silent(str(problem)) from problem
     assert process.stdin is not None

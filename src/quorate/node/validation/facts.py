@@ -14,7 +14,6 @@ import os
 import platform
 import shutil
 import socket
-import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -30,6 +29,7 @@ from quorate.node.config.identity import load_identity
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.etcd.release_check import ANSWER_LIMIT_S, parse_version, unusable_etcd
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 from quorate.schema.validation import MachineAddress, MachineFacts
 
@@ -118,12 +118,10 @@ def _software(file_paths: FilePaths) -> tuple[str, tuple[Problem, ...]]:
 def _etcd_release(settings: Settings) -> str:
     try:
         words = (settings.etcd or str(find_binary(os.environ)), "--version")
-        done = subprocess.run(
-            words, capture_output=True, text=True, errors="replace", timeout=ANSWER_LIMIT_S, check=False
-        )
-    except (EtcdMissing, OSError, subprocess.TimeoutExpired):
+        ended = ChildProgram(words, limit_s=ANSWER_LIMIT_S).run_blocking()
+    except (EtcdMissing, OSError):
         return ""
-    version = parse_version(done.stdout)
+    version = parse_version(ended.output.decode(errors="replace"))
     return ".".join(map(str, version)) if version is not None else ""
 
 

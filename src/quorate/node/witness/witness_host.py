@@ -21,7 +21,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, end_process
+from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.strangers import ACCEPT_BATCH, HANDSHAKE_LIMIT_S, UnidentifiedConnections, end_at_once, tcp_listener
 from quorate.client.errors import CallFailed
@@ -57,6 +57,7 @@ from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessFolder, witness_folders, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.routes import WitnessRoutes
+from quorate.runtime.child_programs import end_owned, start_owned
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
@@ -227,16 +228,11 @@ class WitnessedCluster:
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._folder.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._folder.log.open("ab") as output:
-            process = await asyncio.create_subprocess_exec(
-                *("setpriv", "--pdeathsig", "KILL", "--", *command(settings, etcd_binary(self._etcd))),
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-            )
+            process = await start_owned(command(settings, etcd_binary(self._etcd)), output=output)
         try:
             status = await process.wait()
         finally:
-            await end_process(process, END_LIMIT_S)
+            await end_owned(process, END_LIMIT_S)
         self._log_once(f"database member {member:x} has ended with status {status}: see {self._folder.log}")
         async with self._status_server("waiting"):
             await asyncio.sleep(CHECK_INTERVAL_S)
