@@ -124,7 +124,12 @@ class SupportArchive(MutableState):
     def _contents(self, status: ClusterStatus) -> str:
         """Return the list of what the archive contains."""
         lines = [f"Support archive of cluster {status.name}, made {datetime.now(UTC):%Y-%m-%d %H:%M} UTC.", ""]
-        lines += ["Passwords, tokens and private keys of the cluster were replaced by ***.", ""]
+        lines += [
+            "Stored secrets and private keys were replaced by ***, where Quorate could recognise them.",
+            "Ordinary properties and all other output of your programs are unchanged.",
+            "So read the archive before you send it to others.",
+            "",
+        ]
         lines += [f"{name:40} {len(content):>10} bytes" for name, content in sorted(self.files.items())]
         lines += ["", "Clocks, compared with the machine on which this archive was made:"]
         lines += [f"  {node}: {offset_s:+.3f} s" for node, offset_s in self.clocks.items()]

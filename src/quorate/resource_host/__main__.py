@@ -76,7 +76,9 @@ async def _serve(settings: HostSettings) -> None:
     """Run the resource host, and end this process. Threads and tasks that resource types have left cannot delay it."""
     status = 0
     try:
-        await Runner(settings).run()
+        runner = Runner(settings)
+        sys.stdout = sys.stderr = runner.known_secrets.standard_error()
+        await runner.run()
     except (OSError, BadLeasePage) as problem:
         print(f"quorate host {settings.name}: {problem}", file=sys.stderr)  # noqa: T201 - it has no other voice yet
         status = EXIT_USAGE

@@ -12,12 +12,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
-from quorate.model.resources.properties import PropertyValue, check_value
+from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
 from quorate.model.secret import resource_binding
+from quorate.model.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.resource_host import phases
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.facilities import Facilities
+from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.start_notes import StartNotes
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.overriding import override
@@ -55,6 +57,7 @@ class ResourceHost(Protocol):
 
     calls: CallTable
     secret_keys: SecretKeys
+    known_secrets: KnownSecrets
     start_notes: StartNotes
 
     def report(self, state: State | ReplicaReport) -> None:
@@ -153,6 +156,8 @@ class InstanceContext(Context):
         if definition is not None and value is not None and check_value(definition, value, name):
             # Nobody checked the encrypted values of a backup that was restored.
             raise CannotComeOnlineAnywhere(f"secret property {name} has a wrong form; set it again")
+        parts = secret_parts(value, has_names=definition is not None and definition.form is PropertyForm.ENVIRONMENT)
+        self._resource_host.known_secrets.add(self._instance.spec.resource_id, name, parts)
         return value
 
     @property

@@ -211,6 +211,8 @@ class Instance:
         last = (("deleted", self._type.deleted),) if deleted else ()
         await self._notify_type(self._notice_task, (*last, ("close", self._type.close)))
         self._calls.forget()
+        if deleted:
+            self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, *, stops: bool) -> str:
         """Return what `probe` of the resource type finds. With `stops`, end it. Raises what the type raises."""

@@ -142,7 +142,7 @@ class HostedProcesses(Processes):
     """Starts the programs of one resource.
 
     `extra_environment` returns environment variables for each program. Through `cluster_socket`, programs reach the
-    cluster.
+    cluster. `secrets` returns the texts that are hidden in the output of programs.
     """
 
     def __init__(
@@ -154,7 +154,9 @@ class HostedProcesses(Processes):
         extra_environment: Callable[[], dict[str, str]],
         log: Callable[[str], None],
         cluster_socket: ProgramSocket,
+        secrets: Callable[[], tuple[str, ...]] = tuple,
     ) -> None:
+        self._secrets = secrets
         self._cluster_socket = cluster_socket
         self._resource_id = resource_id
         self._launcher = launcher
@@ -289,6 +291,7 @@ class HostedProcesses(Processes):
             allow_new_privileges=program.allow_new_privileges,
             groups=groups,
             socket=socket,
+            secrets=self._secrets(),
         )
 
     async def end_all(self) -> None:

@@ -27,15 +27,18 @@ from quorate.adapters.process.launcher import Launcher
 from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
+from quorate.model.secret_mask import shortened
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host import phases
 from quorate.resource_host.address_table import AddressTable
 from quorate.resource_host.addresses import HostedAddresses
 from quorate.resource_host.authority import DerivedAuthority
 from quorate.resource_host.calls import CallTable
+from quorate.resource_host.context import LOG_TEXT_LIMIT
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.instance import SEARCH_SUFFIX, Instance
+from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.leftovers import Leftovers
 from quorate.resource_host.mounts import HostedMounts
 from quorate.resource_host.own_code import OwnCode
@@ -75,6 +78,7 @@ class Runner:
         """Start the process helper, which starts programs. Raises OSError and BadLeasePage."""
         self._settings = settings
         self.calls = CallTable()
+        self.known_secrets = KnownSecrets()
         self._instances: dict[str, Instance] = {}
         self._ends: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
         """The functions that end everything of a resource, in their order. Programs use file systems and addresses, so
@@ -106,7 +110,9 @@ class Runner:
         self._requests = ServiceRequests(
             lambda request: self._server.send_to_newest(request)  # noqa: PLW0108 - created below
         )
-        self._server = Server(self.inventory, self._command, self._requests.service_connected)
+        self._server = Server(
+            self.inventory, self._command, self._requests.service_connected, self.known_secrets.hide_in_report
+        )
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""
         self.start_notes = StartNotes(settings.start_notes, settings.socket.parent, settings.name)
@@ -209,10 +215,17 @@ class Runner:
             }
 
         def log_output(line: str) -> None:
-            self.log(resource_id, "info", line[:500])
+            self.log(resource_id, "info", shortened(line, LOG_TEXT_LIMIT))
 
         processes = HostedProcesses(
-            resource_id, self._launcher, self._holdings, lease_is_valid, extra_environment, log_output, socket
+            resource_id,
+            self._launcher,
+            self._holdings,
+            lease_is_valid,
+            extra_environment,
+            log_output,
+            socket,
+            lambda: self.known_secrets.mask_of(instance.spec.resource_id).parts,
         )
         on_wait = instance.note_network_wait
         addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid, log_output, on_wait)
@@ -259,11 +272,14 @@ class Runner:
                         channel.ControlAnswer(request_id, problem="the resource is not open in this resource host")
                     )
                 else:
-                    instance.control(request_id, verb, body, connection.send)
+                    instance.control(request_id, verb, body, functools.partial(self._answer, connection, resource_id))
             case channel.Online() | channel.Offline() | channel.Terminate():
                 self._change_state(command)
             case _ as unreachable:
                 assert_never(unreachable)
+
+    def _answer(self, connection: Connection, resource_id: str, answer: channel.ControlAnswer) -> None:
+        connection.send(self.known_secrets.hide_in_answer(resource_id, answer))
 
     def _search(self, command: channel.Search, connection: Connection) -> None:
         instance = self._instances.get(command.resource_id)
@@ -273,7 +289,7 @@ class Runner:
             return
 
         async def answer() -> None:
-            connection.send(await self._leftovers.search(command))
+            self._answer(connection, command.resource_id, await self._leftovers.search(command))
 
         self._before_commands(command.resource_id, asyncio.create_task(answer(), name=f"search {command.resource_id}"))
 

@@ -62,7 +62,7 @@ class Connection(asyncio.Protocol):
         """Send a report to this service. If the service is slow, the report waits."""
         if self._transport is None:
             return
-        self._transport.write(encode(report))
+        self._transport.write(encode(self._server.hide_secrets(report)))
         if self._transport.get_write_buffer_size() > BACKLOG_LIMIT_BYTES:
             self.drop()
 
@@ -85,7 +85,9 @@ class Server:
         inventory: Callable[[], InventoryReport],
         on_command: Callable[[Command, Connection], None],
         on_connected: Callable[[], None],
+        hide_secrets: Callable[[Report], Report],
     ) -> None:
+        self.hide_secrets = hide_secrets
         self.inventory = inventory
         self.on_command = on_command
         self.on_connected = on_connected

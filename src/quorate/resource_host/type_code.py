@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
+from quorate.model.secret_mask import shortened
 from quorate.model.shown_text import without_error_codes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
@@ -57,7 +58,7 @@ def readable(what: object, limit: int = DETAIL_LIMIT) -> str:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
     except Exception:  # noqa: BLE001 - the function __str__ of a resource type can raise anything
         text = type(what).__name__
-    return without_error_codes(text)[:limit].encode(errors="replace").decode()
+    return shortened(without_error_codes(text), limit).encode(errors="replace").decode()
 
 
 class Allowance:

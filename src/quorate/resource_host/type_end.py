@@ -97,5 +97,5 @@ class TypeEnd:
             except OSError as cause:
                 self._problem = f"it cannot be ended by force: {cause}"
                 return False
-        self._log("warning", f"it was ended by force: {self._problem}"[:LOG_TEXT_LIMIT])
+        self._log("warning", readable(f"it was ended by force: {self._problem}", LOG_TEXT_LIMIT))
         return not self._type.manifest.changes_more

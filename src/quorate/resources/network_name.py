@@ -266,8 +266,7 @@ class NetworkName(ResourceType):
             return ""
         if end.exit_code == PROGRAM_MISSING:
             return "the program nsupdate is missing on this node; install the Debian package bind9-dnsutils"
-        # If the key is no base64, nsupdate prints it.
-        lines = [line.strip("; ") for line in end.output.replace(key, "the TSIG key").splitlines()]
+        lines = [line.strip("; ") for line in end.output.splitlines()]
         return f"{settings.server} port {settings.port}: {'; '.join(filter(None, lines)) or f'nsupdate {end.words}'}"
 
     async def _end_program(self) -> None:

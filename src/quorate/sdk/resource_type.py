@@ -131,6 +131,9 @@ class Context(Protocol):
 
         Call `secret` whenever you need the value, and do not keep the value. Give the value to programs in files, in
         the environment or as standard input, but not as an argument. Every user can see the arguments of a program.
+
+        From then on, the resource host hides the value in logs and failure texts, also in those of programs that start
+        later. Of entries NAME=value in the form ENVIRONMENT, it hides the value. It cannot hide what you compute from it.
         """
         ...
 

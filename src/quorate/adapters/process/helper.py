@@ -41,6 +41,7 @@ from quorate.adapters.process.requests import (
     SendSignals,
     StartProgram,
     decode,
+    read_secrets_file,
 )
 from quorate.files.control_groups import kill_processes_in
 from quorate.files.mounts import mounts_are_shared
@@ -172,13 +173,14 @@ class _Helper:
         for descriptor in files:
             os.close(descriptor)
 
-    def _read_output(self, request: ReadOutput, output: int, log: int) -> None:
+    def _read_output(self, request: ReadOutput, output: int, log: int, secrets_file: int | None = None) -> None:
+        secrets = read_secrets_file(secrets_file) if secrets_file is not None else ()
         account = None
         if request.log_path and request.user:
             with contextlib.suppress(KeyError):
                 account = Account.of(request.user)
         os.set_blocking(output, False)
-        self._outputs[output] = Output(request.log_path, request.log_limit_bytes, log, account)
+        self._outputs[output] = Output(request.log_path, request.log_limit_bytes, log, account, secrets=secrets)
         self._poll.register(output, select.EPOLLIN)
 
     def _pass_on(self, descriptor: int) -> None:

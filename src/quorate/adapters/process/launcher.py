@@ -28,6 +28,7 @@ from quorate.adapters.process.program_output import ProgramOutput
 from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.model.base import LocalValue
+from quorate.model.secret_mask import CUT
 
 Registration = Callable[[int, int], Awaitable[None]]
 """Registers the first process of a sandbox with the sentinel before a program starts there.
@@ -76,6 +77,8 @@ class Launch(LocalValue, kw_only=True):
     """The `cgroup.procs` files of the control groups that the program joins."""
     socket: str = ""
     """The path of a socket that only the user of this program and root may use. Empty if there is none."""
+    secrets: tuple[str, ...] = ()
+    """The texts that are hidden in logs. The caller of `Launcher.call` gets the true output, because it may parse it."""
 
 
 class Exit(LocalValue):
@@ -255,7 +258,9 @@ class Launcher:
         request = _request(launch)
         sandbox = await self.open_sandbox(register)
         pipe, pipe_end = os.pipe()
-        output = self._pass_on_output(pipe, ReadOutput(launch.log_path, launch.log_limit_bytes, launch.user), on_line)
+        output = self._pass_on_output(
+            pipe, ReadOutput(launch.log_path, launch.log_limit_bytes, launch.user), launch.secrets, on_line
+        )
         try:
             _, end = await sandbox.start(request, pipe_end)
         except BaseException:
@@ -292,17 +297,19 @@ class Launcher:
             os.close(pipe_end)
             rest = reader.detach()
             if rest >= 0:
-                output = self._pass_on_output(rest, ReadOutput("", 0, ""), on_line)
+                output = self._pass_on_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
                 sandbox.ended.add_done_callback(lambda _: output.close())
-        return end, data.decode(errors="replace")
+        return end, data.decode(errors="replace") + CUT * (len(data) == CALL_OUTPUT_LIMIT_BYTES)
 
-    def _pass_on_output(self, pipe: int, request: ReadOutput, on_line: Callable[[str], None]) -> ProgramOutput:
+    def _pass_on_output(
+        self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
+    ) -> ProgramOutput:
         folder = str(Path(request.log_path).parent) if request.log_path else ""
         outputs = self._outputs.setdefault(folder, set())
         helper = self._helper
         if folder:
             helper = self._log_helpers.get(folder) or self._start_log_helper(folder)
-        output = ProgramOutput(pipe, request, on_line)
+        output = ProgramOutput(pipe, request, secrets, on_line)
         outputs.add(output)
         output.ended.add_done_callback(lambda _: self._forget_output(folder, output))
         output.send_to(helper)

@@ -14,12 +14,13 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process.account import Account
 from quorate.files.paths import FileLocation, UnsafePath, locate_file, open_regular
+from quorate.model.secret_mask import MaskedStream, SecretMask
 
 PERIOD_S: Final = 10.0
 MAX_LINES: Final = 1000
@@ -41,11 +42,13 @@ class Output:
         pipe: int,
         account: Account | None = None,
         now: Callable[[], float] = time.monotonic,
+        secrets: Iterable[str] = (),
     ) -> None:
         """Open the file, if there is one.
 
-        `account` is the user of the program, or None for the user of this process.
+        `account` is the user of the program, or None for the user of this process. `secrets` are hidden.
         """
+        self._stream = MaskedStream(SecretMask(secrets))
         self._path = log_path
         self._half_bytes = max(limit_bytes // 2, 1)
         self._pipe = pipe
@@ -67,6 +70,9 @@ class Output:
 
     def write(self, data: bytes) -> None:
         """Write output of the program to the file or the pipe, without waiting for the resource host."""
+        self._write(self._stream.feed(data))
+
+    def _write(self, data: bytes) -> None:
         if not self._path:
             self._write_to_pipe(data)
             return
@@ -94,6 +100,7 @@ class Output:
 
     def close(self) -> None:
         """Report the output that was dropped last, and close the file and the pipe."""
+        self._write(self._stream.feed(b"", is_last=True))
         self.report_loss()
         os.close(self._pipe)
         if self._file >= 0:

@@ -13,15 +13,18 @@ from collections.abc import Callable
 
 from quorate.adapters.process.pipes import Lines, PipeReader
 from quorate.adapters.process.process_helper import Helper
-from quorate.adapters.process.requests import ReadOutput
+from quorate.adapters.process.requests import ReadOutput, secrets_file
 
 
 class ProgramOutput:
     """Passes the output of one program to a helper, and gets the lines for the cluster log from there."""
 
-    def __init__(self, pipe: int, request: ReadOutput, on_line: Callable[[str], None]) -> None:
+    def __init__(
+        self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
+    ) -> None:
         self._pipe = pipe
         self._request = request
+        self._secrets = secrets
         self._lines = Lines(on_line)
         self._log: PipeReader | None = None
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -34,7 +37,8 @@ class ProgramOutput:
         if self._log is not None:
             self._log.close()
         log, log_end = os.pipe()
-        helper.send(self._request, (os.dup(self._pipe), log_end))
+        secrets = (secrets_file(self._secrets),) if self._secrets else ()
+        helper.send(self._request, (os.dup(self._pipe), log_end, *secrets))
         self._log = PipeReader(log, self._lines.feed)
         self._log.ended.add_done_callback(lambda _: self._check_end())
 

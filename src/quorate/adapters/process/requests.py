@@ -8,6 +8,7 @@ can be repeated if its pipe ends without a result, because then the helper had e
 from __future__ import annotations
 
 import json
+import os
 from dataclasses import dataclass
 from typing import Final
 
@@ -71,7 +72,7 @@ class SendSignals:
 class ReadOutput:
     """Read the output of a program until its end, and write it to a log file or to the cluster log.
 
-    Files: the output, and the pipe for lines of the cluster log.
+    Files: the output, the pipe for lines of the cluster log, and the `secrets_file` if the resource has secrets.
     """
 
     log_path: str
@@ -93,3 +94,17 @@ def decode(packet: bytes) -> Request:
     """Return the request in a packet."""
     kind, fields = json.loads(packet)
     return _KINDS[kind](**fields)
+
+
+def secrets_file(secrets: tuple[str, ...]) -> int:
+    """Return an open file in memory with the texts that a helper must hide. They may be too large for a packet."""
+    descriptor = os.memfd_create("secrets")
+    os.write(descriptor, json.dumps(secrets).encode())
+    return descriptor
+
+
+def read_secrets_file(descriptor: int) -> list[str]:
+    """Return the texts in a file of `secrets_file`, and close the file."""
+    secrets: list[str] = json.loads(os.pread(descriptor, os.fstat(descriptor).st_size, 0))
+    os.close(descriptor)
+    return secrets

@@ -1,6 +1,7 @@
 """Read what people need to find a fault: facts about this machine, and its logs.
 
-Administrators send these data to others. So all secrets of the cluster are replaced before the data leave the node.
+Administrators send these data to others. Secrets are hidden when a line is written. For lines that came
+another way, the current secrets of the cluster are replaced again before the data leave the node.
 """
 
 from __future__ import annotations
@@ -18,6 +19,8 @@ from typing import Final
 from quorate.control.execution.secret_values import Holder, place_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Refused, error, quoted
+from quorate.model.secret_mask import LONG_BYTES, SecretMask
+from quorate.model.secret_rule import secret_parts
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.runtime.child_programs import ChildProgram
@@ -28,8 +31,6 @@ PART_BYTES: Final = 1 << 21
 """The size of a part before it is compressed. An answer of a node may have 1 MiB, and logs become ten times smaller."""
 PROGRAM_LIMIT_S: Final = 5.0
 PROGRAM_LIMIT_BYTES: Final = 32 << 20
-SHORTEST_SECRET: Final = 4
-"""Shorter secrets are not searched for, because they would occur everywhere."""
 PROGRAMS: Final = {
     "addresses.txt": ("ip", "address"),
     "routes.txt": ("ip", "route"),
@@ -108,8 +109,8 @@ class SupportData:
         clean = without_secrets(text, self._secrets())
         return LogPart(start=start, text=gzip.compress(clean.encode()))
 
-    def _secrets(self) -> list[str]:
-        """Return all secret values of the cluster that this node can read, the longest first."""
+    def _secrets(self) -> SecretMask:
+        """Return the mask for all secret values of the cluster that this node can read."""
         holders: list[Holder] = [known.record for known in self._view.resources.values()]
         holders += [known.record for known in self._view.fence_devices.values()]
         holders += [known.record for known in self._view.alert_receivers.values()]
@@ -120,15 +121,14 @@ class SupportData:
                     value = self._secret_keys.open(secret, place_of(holder, name)) if not secret.missing else ""
                 except CannotOpen:
                     continue
-                found |= {str(entry) for entry in (value if isinstance(value, list | tuple) else (value,))}
-        return sorted((one for one in found if len(one) >= SHORTEST_SECRET), key=len, reverse=True)
+                found.update(secret_parts(value), secret_parts(value, has_names=isinstance(value, list)))
+        # A short secret would be found in times and addresses, and the gaps there would reveal it.
+        return SecretMask(part for part in found if len(part) >= LONG_BYTES)
 
 
-def without_secrets(text: str, secrets: Iterable[str]) -> str:
+def without_secrets(text: str, secrets: SecretMask) -> str:
     """Return the text with `***` in the place of these secrets, and without private keys."""
-    for secret in secrets:
-        text = text.replace(secret, "***")
-    return _PRIVATE_KEY.sub("***", text)
+    return secrets.hide(_PRIVATE_KEY.sub("***", text))
 
 
 def _journal(end_us: int, most: int) -> list[tuple[int, str]]:

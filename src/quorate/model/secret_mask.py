@@ -1,0 +1,125 @@
+"""Hide secrets in texts, and in the output of programs (decision 0227).
+
+A mask protects against programs that print a secret by mistake. A program that wants to reveal its secret can do so.
+The process helper loads this module, so this module uses only Python's standard library.
+"""
+
+from __future__ import annotations
+
+import binascii
+import json
+import re
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+HIDDEN: Final = b"***"
+CUT: Final = "…"
+"""Marks where a text was shortened. A piece of a secret beside this mark is hidden, too."""
+LONG_BYTES: Final = 4
+"""Secrets of this length are hidden wherever they occur.
+
+Shorter ones are hidden only as whole words, and one character never. Otherwise the gaps would reveal the secret.
+"""
+
+
+class SecretMask:
+    """Replaces some secrets by `***`, also in the forms that they have in URLs, JSON, shells and base64."""
+
+    def __init__(self, parts: Iterable[str] = ()) -> None:
+        """`parts` come from `secret_rule.secret_parts`. Each of them has only one line."""
+        self.parts = tuple(dict.fromkeys(parts))
+        self._forms = sorted({form for part in self.parts for form in _forms(part) if len(form) > 1})
+        self._reversed_forms = sorted(form[::-1] for form in self._forms)
+        self._longest = max(map(len, self._forms), default=0)
+
+    def hide(self, text: str) -> str:
+        """Return the text without the secrets."""
+        if not self._forms or not text:
+            return text
+        pieces = MaskedStream(self).feed(text.encode(errors="replace"), is_last=True).split(CUT.encode())
+        for at in range(len(pieces) - 1):
+            before, after = pieces[at], pieces[at + 1]
+            if (size := self.open_end(before)) >= LONG_BYTES:
+                pieces[at] = before[:-size] + HIDDEN
+            if (size := _longest_beginning(after[: self._longest][::-1], self._reversed_forms)) >= LONG_BYTES:
+                pieces[at + 1] = HIDDEN + after[size:]
+        return CUT.encode().join(pieces).decode(errors="replace")
+
+    def open_end(self, data: bytes) -> int:
+        """Return how many bytes at the end of the data could be the beginning of a secret."""
+        return _longest_beginning(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._forms)
+
+    def places(self, data: bytes) -> list[tuple[int, int]]:
+        """Return where each secret in the data begins and ends, in order. Secrets can overlap."""
+        found = []
+        for form in self._forms:
+            begin = data.find(form)
+            while begin >= 0:
+                end = begin + len(form)
+                is_in_word = data[max(begin - 1, 0) : begin].isalnum() or data[end : end + 1].isalnum()
+                if len(form) >= LONG_BYTES or not is_in_word:
+                    found.append((begin, end))
+                begin = data.find(form, begin + 1)
+        return sorted(found)
+
+
+class MaskedStream:
+    """Hides secrets in data that arrive in pieces. A secret can begin in one piece and end in another."""
+
+    def __init__(self, mask: SecretMask) -> None:
+        self._mask = mask
+        self._kept = b""
+        self._passed = 0
+        """How many of the kept bytes were passed on or hidden already. They are kept to find overlapping secrets."""
+
+    def feed(self, data: bytes, *, is_last: bool = False) -> bytes:
+        """Return the data without secrets. An end that could begin a secret is held back until the next call."""
+        data, at, pieces = self._kept + data, self._passed, []
+        until = len(data) if is_last else len(data) - self._mask.open_end(data)
+        for begin, end in self._mask.places(data):
+            if begin >= until:
+                break
+            if begin >= at:
+                pieces += (data[at:begin], HIDDEN)
+            at = max(at, end)
+        pieces.append(data[at:until])
+        keep = max(until - 1, 0)  # one more byte shows if a word begins after it
+        self._kept, self._passed = data[keep:], max(at, until) - keep
+        return b"".join(pieces)
+
+
+def shortened(text: str, limit: int) -> str:
+    """Return the beginning of a text, with at most `limit` characters. A cut is marked, so that a mask can find it."""
+    return text if len(text) <= limit else text[: limit - 1] + CUT
+
+
+def _longest_beginning(data: bytes, forms: Sequence[bytes]) -> int:
+    """Return the length of the longest end of the data with which one of the sorted forms begins."""
+    for at in range(len(data)):
+        end = data[at:]
+        place = bisect_left(forms, end)
+        if place < len(forms) and forms[place].startswith(end):
+            return len(end)
+    return 0
+
+
+def _forms(part: str) -> Iterator[bytes]:
+    """Yield the usual ways in which programs write a text."""
+    in_shells = (part.replace("'", "'\\''"), part.replace("'", "'\"'\"'"))
+    spaced = (" ".join(part.split()), "".join(part.split()))
+    for text in (part, *in_shells, *spaced, repr(part)[1:-1], json.dumps(part)[1:-1]):
+        yield text.encode(errors="replace")
+    plain = part.encode(errors="replace")
+    for reserved in (rb"[^\w.~-]", rb"[^\w.~/-]"):
+        quoted = re.sub(reserved, lambda found: b"%%%02X" % found[0][0], plain)
+        yield from (quoted, quoted.replace(b"%20", b"+"))
+    decoded = re.sub(rb"%([0-9A-Fa-f]{2})", lambda found: binascii.a2b_hex(found[1]), plain)
+    yield decoded.partition(b"\n")[0]
+    # In base64, the letters of a text depend on how many bytes stand before it, as the user does in a header of HTTP.
+    for before in range(3 if len(plain) >= LONG_BYTES else 0):
+        letters = binascii.b2a_base64(bytes(before) + plain, newline=False)
+        own = letters[(before * 8 + 5) // 6 : (before + len(plain)) * 8 // 6]
+        yield from (own, own.replace(b"+", b"-").replace(b"/", b"_"))
+        if not before:
+            yield letters

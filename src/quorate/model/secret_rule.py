@@ -1,0 +1,59 @@
+"""The one rule for what is secret: which names, and which parts of a value (decision 0227).
+
+The rule guesses from names. An administrator extends it for one object, by giving a value with `--secret-file`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+_SECRET_NAME: Final = re.compile(
+    r"passw|secret"
+    r"|((?<!by)pass|phrase|pwd|token|key(_?id)?|community|credentials?|(?<![a-z])(auth|kg|pin|pw|sas|sig))[0-9]*$"
+)
+_ABOUT_A_SECRET: Final = re.compile(r"(file|path|dir|folder|script|command|encryption|method|timeout|empty)$")
+"""The ends of names whose values say where a secret is, or how it is used."""
+_ASSIGNMENT: Final = re.compile(r"""(?<![\w-])([\w-]{1,80})=(?=("[^"]{1,999}"|'[^']{1,999}'|[^\s,;&"']{1,999}))""")
+_URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*:([^\s/]{1,999})@")
+_URL_REST: Final = re.compile(r"https?://[^\s/]+/(\S{8,})")
+_SWITCHES: Final = frozenset({"true", "false", "yes", "no", "on", "off", "none", "0", "1"})
+IN_URL: Final = "the password in a URL"
+
+
+def is_secret_name(name: str) -> bool:
+    """Return True if the name of a parameter, option or variable looks like that of a secret."""
+    folded = name.lower().replace("-", "_")
+    return _SECRET_NAME.search(folded) is not None and _ABOUT_A_SECRET.search(folded) is None
+
+
+def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
+    """Yield the name and value of each secret in a text such as `user=a,password=b` or `https://a:b@server`.
+
+    The name of a URL's password is `IN_URL`. Paths, references to variables and values such as `true` are no secrets.
+    """
+    for found in _ASSIGNMENT.finditer(text):
+        name, value = found[1].lstrip("-"), found[2].strip("\"'")
+        if is_secret_name(name) and not value.startswith(("/", "$")) and value.lower() not in _SWITCHES:
+            yield name, value
+    for found in _URL_PASSWORD.finditer(text):
+        yield IN_URL, found[1]
+
+
+def secret_parts(value: object, *, has_names: bool = False) -> list[str]:
+    """Return the texts of a secret value that must never be shown, because programs print them alone.
+
+    With `has_names`, each entry is NAME=value, and its name is not secret. Further parts are each line, a password
+    inside the value, and the path of a URL, which is the password of many webhooks.
+    """
+    entries = value if isinstance(value, list | tuple) else () if value is None else (value,)
+    parts: list[str] = []
+    for entry in map(str, entries):
+        text = entry.partition("=")[2] if has_names else entry
+        if len(text) == 1:  # one character is hidden only together with its name
+            text = entry
+        parts += (line.strip() for line in text.splitlines())
+        parts += (inner for _, inner in secrets_in_text(text))
+        parts += _URL_REST.findall(text)
+    return list(dict.fromkeys(filter(None, parts)))

@@ -1,0 +1,110 @@
+"""Remember the secrets that resource types have read, and hide them in everything that a resource host reports.
+
+Each resource has a mask of its own. With a common mask, a program could print guesses, and see which of them is the
+secret of another resource.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+from collections.abc import Sequence
+from typing import Final, assert_never
+
+from quorate.model.base import replace
+from quorate.model.secret_mask import SecretMask
+from quorate.runtime.overriding import override
+from quorate.wire import host_channel as channel
+
+KEPT_VALUES: Final = 4
+"""How many values of one property are hidden. A program can still have a former value."""
+_NOTHING: Final = SecretMask()
+
+
+class KnownSecrets:
+    """The secrets of the resources of one resource host."""
+
+    def __init__(self) -> None:
+        self._values: dict[str, dict[str, list[Sequence[str]]]] = {}
+        self._masks: dict[str, SecretMask] = {}
+
+    def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
+        """Hide these parts of a secret property from now on."""
+        properties = self._values.setdefault(resource_id, {})
+        former = properties.get(name, [])
+        if parts not in former:
+            properties[name] = [*former, parts][-KEPT_VALUES:]
+            self._masks[resource_id] = SecretMask(
+                part for values in properties.values() for value in values for part in value
+            )
+
+    def forget(self, resource_id: str) -> None:
+        """Forget the secrets of a resource that was deleted."""
+        self._values.pop(resource_id, None)
+        self._masks.pop(resource_id, None)
+
+    def mask_of(self, resource_id: str) -> SecretMask:
+        """Return the mask for the texts of one resource."""
+        return self._masks.get(resource_id, _NOTHING)
+
+    def hide_all(self, text: str) -> str:
+        """Return a text without the secrets of any resource. Only root may see the result."""
+        for mask in tuple(self._masks.values()):
+            text = mask.hide(text)
+        return text
+
+    def hide_in_report(self, report: channel.Report) -> channel.Report:
+        """Return a report without secrets in its texts for people."""
+        match report:
+            case channel.State():
+                return self._hide_in_state(report)
+            case channel.InventoryReport():
+                return replace(report, states=tuple(map(self._hide_in_state, report.states)))
+            case channel.LogRecord():
+                return replace(report, text=self.mask_of(report.resource_id).hide(report.text))
+            case channel.ReplicaReport():
+                return replace(report, problem=self.mask_of(report.resource_id).hide(report.problem))
+            case channel.CommandRefused():
+                return replace(report, detail=self.mask_of(report.resource_id).hide(report.detail))
+            case channel.ControlAnswer() | channel.RequestToCluster():
+                return report  # an answer does not name its resource, so it passes `hide_in_answer`; requests are data
+            case _ as unreachable:
+                assert_never(unreachable)
+
+    def hide_in_answer(self, resource_id: str, answer: channel.ControlAnswer) -> channel.ControlAnswer:
+        """Return the answer of a resource without secrets in its problem, and in a body that is a text."""
+        hide = self.mask_of(resource_id).hide
+        body = hide(answer.body) if isinstance(answer.body, str) else answer.body
+        return replace(answer, body=body, problem=hide(answer.problem))
+
+    def _hide_in_state(self, state: channel.State) -> channel.State:
+        mask = self.mask_of(state.resource_id)
+        if mask is _NOTHING:
+            return state
+        check = state.check and replace(state.check, problem=mask.hide(state.check.problem))
+        detail, locked, found = map(mask.hide, (state.detail, state.locked, state.found))
+        return replace(state, detail=detail, locked=locked, found=found, check=check)
+
+    def standard_error(self) -> io.TextIOWrapper:
+        """Return a stream to the log of this process that hides all secrets, for tracebacks and `print` in a type."""
+        return io.TextIOWrapper(
+            io.BufferedWriter(_HidingLog(self)), encoding="utf-8", errors="backslashreplace", line_buffering=True
+        )
+
+
+class _HidingLog(io.RawIOBase):
+    def __init__(self, secrets: KnownSecrets) -> None:
+        self._secrets = secrets
+
+    @override
+    def writable(self) -> bool:
+        return True
+
+    @override
+    def fileno(self) -> int:
+        return 2
+
+    @override
+    def write(self, data: memoryview, /) -> int:  # type: ignore[override]
+        os.write(2, self._secrets.hide_all(bytes(data).decode(errors="replace")).encode())
+        return len(data)
