@@ -111,7 +111,14 @@ async def test_secrets_that_contain_each_other_are_removed_from_the_output(tmp_p
 
 async def test_encoded_password_is_removed_from_the_output(tmp_path: Path) -> None:
     answer = await call(Real(tmp_path), "off", how="encode", passwd="hun ter/2 horse")
-    assert answer.words == "GET /off?password=*** GET /off?password=***" + " Authorization: Basic ***" * 2
+    headers = "Authorization: Basic *** Authorization: Basic cm9vdDp***"  # the user, root
+    assert answer.words == f"GET /off?password=*** GET /off?password=*** {headers}"
+
+
+async def test_short_password_is_removed_from_the_output(tmp_path: Path) -> None:
+    answer = await call(Real(tmp_path), "off", how="echo", passwd="apc")
+    assert "***" in answer.words
+    assert "apc" not in answer.words
 
 
 async def test_only_the_end_of_a_very_long_output_is_kept(tmp_path: Path) -> None:

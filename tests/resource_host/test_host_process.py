@@ -473,13 +473,16 @@ def test_program_gets_its_secrets_and_does_not_start_if_they_cannot_be_decrypted
     keys = tmp_path / "secrets.key"
     keys.write_bytes(new_key())
     pin = read_keyring_file(keys).seal(["PIN=hush"], resource_binding("r", "secret_environment"), "1")
-    properties: dict[str, PropertyValue] = {"command_line": "sh -c 'echo pin $PIN; exec sleep 86400'", "user": "root"}
+    properties: dict[str, PropertyValue] = {
+        "command_line": "sh -c 'echo pin $PIN ${#PIN}; exec sleep 86400'",
+        "user": "root",
+    }
     with HostUnderTest(tmp_path, "--secret-keys", str(keys)) as host:
         service = host.connect()
         bring_online(service, Open("r", "generic_application", "a", properties, secrets={"secret_environment": pin}))
         if not any(isinstance(report, LogRecord) for report in service.seen):
             service.until(lambda report: isinstance(report, LogRecord))
-        assert [report.text for report in service.seen if isinstance(report, LogRecord)] == ["pin hush"]
+        assert [report.text for report in service.seen if isinstance(report, LogRecord)] == ["pin *** 4"]
         other = Open("other", "generic_application", "b", properties, secrets={"secret_environment": pin})
         service.send(other, Online("other", 1))
         assert "cannot be read" in service.state(ReportedState.CANNOT_HERE, "other").detail

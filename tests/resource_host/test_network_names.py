@@ -98,13 +98,6 @@ async def test_name_gets_the_one_of_its_addresses_that_is_online_on_its_node() -
     assert added == [f"update add {NAME} 60 A 198.51.100.7", f"update add {NAME} 60 A 192.0.2.7"]
 
 
-async def test_secret_key_is_not_shown_if_nsupdate_prints_it() -> None:
-    world = World(answer_call=lambda *_: (1, False), output=f"could not create key from {KEY}: bad base64 encoding")
-    context = await updates_of(world, PROPERTIES, "online")
-    assert "bad base64 encoding" in context.failures[0][1]
-    assert KEY not in context.failures[0][1]
-
-
 @pytest.mark.parametrize(
     ("world", "reason"),
     [

@@ -19,6 +19,8 @@ from urllib.parse import urlsplit
 from quorate.files.path_rights import RUN_REMEDY, command_problem
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import encode
+from quorate.model.secret_mask import SecretMask
+from quorate.model.secret_rule import secret_parts
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
@@ -179,6 +181,5 @@ def _with_detail(what: str, detail: str) -> str:
 
 def _short(text: str, secrets: Mapping[str, str]) -> str:
     """Return a text in one line, without secrets."""
-    for secret in filter(None, secrets.values()):
-        text = text.replace(secret, "***")
+    text = SecretMask(secret_parts(list(secrets.values()))).hide(text)
     return " ".join(text.split())[:MOST_CHARACTERS]

@@ -9,15 +9,14 @@ end of the output is kept.
 from __future__ import annotations
 
 import os
-import re
-from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote, quote_plus
 
 from quorate.files.path_rights import command_problem
-from quorate.model.fencing import is_agent
+from quorate.model.fencing import RESERVED, is_agent
+from quorate.model.secret_mask import CUT, SecretMask
+from quorate.model.secret_rule import secret_parts
 from quorate.ports.fencing import AgentAnswer
 from quorate.runtime.child_programs import ChildProgram
 
@@ -71,34 +70,10 @@ class InstalledAgents:
 
 
 def end_of_output(printed: bytes, inputs: Mapping[str, str]) -> str:
-    """Return the end of an agent's output as one line, without the passwords that the agent was given."""
-    text = _mask_inputs(printed.decode(errors="replace"), inputs)
-    if len(printed) == MAX_OUTPUT_BYTES:  # the output was cut, and its first bytes may be the end of a password
-        text = text[max(map(len, inputs.values()), default=0) :]
-    return " ".join(text.split())[-MAX_REPORTED_CHARACTERS:]
+    """Return the end of an agent's output as one line, without the parameters that the agent was given.
 
-
-def _mask_inputs(text: str, inputs: Mapping[str, str]) -> str:
-    """Return an agent's output with `***` instead of every input of at least four characters.
-
-    Inputs are masked because agents print passwords. Agents also print passwords in the form that they have in an
-    address or in a header of HTTP. The longest form of a password is replaced first. A shorter form may be a part of
-    the longest form, whose rest would stay readable. A header contains the user name and the password together in
-    base64, so all base64 in the output is decoded and searched.
+    Any parameter can be a secret, and agents print their parameters.
     """
-    values = [value for name, value in inputs.items() if len(value) > 3 and name not in {"action", "plug", "port"}]
-    forms = {*values, *map(quote, values), *map(quote_plus, values)}
-    forms |= {b64encode(value.encode()).decode().rstrip("=") for value in values}
-    for value in sorted(forms, key=len, reverse=True):
-        text = text.replace(value, "***")
-    return _BASE64.sub(lambda run: "***" if _contains_encoded(run[0], values) else run[0], text)
-
-
-_BASE64: Final = re.compile(r"[A-Za-z0-9+/_-]{6,}={0,2}")
-
-
-def _contains_encoded(run: str, values: list[str]) -> bool:
-    """Return True if a text in base64 contains one of the values after decoding, wherever the encoded part begins."""
-    letters = run.rstrip("=").translate(str.maketrans("-_", "+/"))
-    decoded = [b64decode(letters[at:] + "A" * (-len(letters[at:]) % 4)) for at in range(4)]
-    return any(value.encode() in each for value in values for each in decoded)
+    values = [value for name, value in inputs.items() if name not in RESERVED]
+    text = CUT * (len(printed) >= MAX_OUTPUT_BYTES) + printed.decode(errors="replace")
+    return " ".join(SecretMask(secret_parts(values)).hide(text).split())[-MAX_REPORTED_CHARACTERS:]

@@ -135,7 +135,7 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
     objections: Sequence[Problem] = ()
     if not call.flag("ignore_agent"):
         objections = await in_thread(
-            resource_definition.objections_of_type, types, new.name, new.type, new.properties, None
+            resource_definition.objections_of_type, types, new.name, new.type, new.properties, None, new.secrets
         )
         objections = await objections_of_nodes(call, question_about(new), objections)
     return await call.run_change(
@@ -154,7 +154,7 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
     if present is not None and call.body.properties and not call.flag("ignore_agent"):
         objections = await in_thread(
             resource_definition.objections_of_type,
-            *(call.context.types, present.name, present.type, call.body.properties, present),
+            *(call.context.types, present.name, present.type, call.body.properties, present, call.body.secrets),
         )
     check_before = check_id_of(present) if present is not None else ""
     answer = await call.run_change(

@@ -16,8 +16,9 @@ from quorate.importers.drafts import Names, milliseconds, whole_number
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
-from quorate.model.fencing import RANGES, RESERVED, FenceAction, is_agent, is_secret
+from quorate.model.fencing import RANGES, RESERVED, FenceAction, is_agent
 from quorate.model.problems import warning
+from quorate.model.secret_rule import is_secret_name
 from quorate.schema.configuration import FenceDeviceEntry
 
 NEED_PACEMAKER: Final = {"fence_scsi", "fence_mpath", "fence_sbd", "fence_watchdog", "fence_compute", "fence_evacuate"}
@@ -153,7 +154,7 @@ def _with_parameters(
             report.carried(time.part, f"{setting} of fence device {primitive.id}")
     of_pacemaker = {*RESERVED, "delay", "priority", "stonith-timeout"}
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
-    secrets = [pair for pair in for_agent if is_secret(pair.name)]
+    secrets = [pair for pair in for_agent if is_secret_name(pair.name)]
     for pair in for_agent:
         pair.part.accept()
     parameters = {pair.name: pair.value for pair in for_agent if pair not in secrets}

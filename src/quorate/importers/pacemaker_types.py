@@ -20,6 +20,7 @@ from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, check_value
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
+from quorate.model.secret_rule import is_secret_name
 
 FindType = Callable[[str], Manifest | str]
 """Returns the manifest of the type with this name, or the reason why this machine cannot use the type."""
@@ -99,8 +100,7 @@ class NewResource:
     def set_property(self, part: Part, name: str, value: PropertyValue) -> bool:
         """Set a property of the type, and return True. If the type does not accept the value, report `part`."""
         if self.manifest is None:
-            secret = "passw" in name.lower()  # the same rule makes the property of an agent secret
-            definition = PropertyDefinition(name=name, kind=PropertyKind.STRING, words="", secret=secret)
+            definition = PropertyDefinition(name=name, kind=PropertyKind.STRING, words="", secret=is_secret_name(name))
         elif found := [one for one in self.manifest.properties if one.name == name]:
             definition = found[0]
         else:

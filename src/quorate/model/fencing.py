@@ -18,7 +18,6 @@ RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "
 RESERVED: Final = {"action", "option", "plug", "port", "nodename"}
 """The parameters that the cluster itself passes to a fence agent, so that people cannot set them."""
 
-_SECRET: Final = re.compile(r"pass|secret|key|token|community", re.IGNORECASE)
 _AGENT: Final = re.compile(r"fence_[a-z0-9_]{1,60}")
 
 
@@ -28,11 +27,6 @@ def is_agent(name: str) -> bool:
     A path is not a valid name, because all fence agents are directly in one folder.
     """
     return _AGENT.fullmatch(name) is not None
-
-
-def is_secret(parameter: str) -> bool:
-    """Return True if the name of a parameter looks like that of a secret."""
-    return _SECRET.search(parameter) is not None
 
 
 class FenceDevice(Value, frozen=True, kw_only=True):

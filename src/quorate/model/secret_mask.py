@@ -120,6 +120,5 @@ def _forms(part: str) -> Iterator[bytes]:
     for before in range(3 if len(plain) >= LONG_BYTES else 0):
         letters = binascii.b2a_base64(bytes(before) + plain, newline=False)
         own = letters[(before * 8 + 5) // 6 : (before + len(plain)) * 8 // 6]
-        yield from (own, own.replace(b"+", b"-").replace(b"/", b"_"))
-        if not before:
-            yield letters
+        for form in (own, letters[(before * 8 + 5) // 6 :]):
+            yield from (form, form.replace(b"+", b"-").replace(b"/", b"_"))

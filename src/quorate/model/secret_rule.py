@@ -13,7 +13,7 @@ _SECRET_NAME: Final = re.compile(
     r"passw|secret"
     r"|((?<!by)pass|phrase|pwd|token|key(_?id)?|community|credentials?|(?<![a-z])(auth|kg|pin|pw|sas|sig))[0-9]*$"
 )
-_ABOUT_A_SECRET: Final = re.compile(r"(file|path|dir|folder|script|command|encryption|method|timeout|empty)$")
+_ABOUT_A_SECRET: Final = re.compile(r"(file|path|dir|folder|script|command|ssl_key|encryption|method|timeout|empty)$")
 """The ends of names whose values say where a secret is, or how it is used."""
 _ASSIGNMENT: Final = re.compile(r"""(?<![\w-])([\w-]{1,80})=(?=("[^"]{1,999}"|'[^']{1,999}'|[^\s,;&"']{1,999}))""")
 _URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*:([^\s/]{1,999})@")

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
 from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
-from quorate.model.secret import resource_binding
+from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.resource_host import phases
@@ -141,24 +141,30 @@ class InstanceContext(Context):
 
     @override
     async def secret(self, name: str) -> PropertyValue:
-        secret = self._instance.secrets.get(name)
-        if secret is None:
+        spec, definition = self._instance.spec, self._instance.kind.manifest.find(name)
+        if (secret := self._instance.secrets.get(name)) is not None:
+            value = await self._decrypt(name, secret)
+        elif definition is not None and definition.secret:
+            value = spec.properties.get(name)  # set before a newer type made it secret; a failover still needs it
+        else:
             return None
-        if secret.missing:
-            raise CannotComeOnlineAnywhere(f"secret property {name} lost its value in a restore; set it again")
-        try:
-            value = await in_thread(
-                self._resource_host.secret_keys.open, secret, resource_binding(self._instance.spec.resource_id, name)
-            )
-        except CannotOpen as problem:
-            raise CannotComeOnlineHere(f"secret property {name} cannot be read: {problem}") from problem
-        definition = self._instance.kind.manifest.find(name)
         if definition is not None and value is not None and check_value(definition, value, name):
             # Nobody checked the encrypted values of a backup that was restored.
             raise CannotComeOnlineAnywhere(f"secret property {name} has a wrong form; set it again")
         parts = secret_parts(value, has_names=definition is not None and definition.form is PropertyForm.ENVIRONMENT)
-        self._resource_host.known_secrets.add(self._instance.spec.resource_id, name, parts)
+        if parts:
+            self._resource_host.known_secrets.add(spec.resource_id, name, parts)
         return value
+
+    async def _decrypt(self, name: str, secret: Secret) -> PropertyValue:
+        if secret.missing:
+            raise CannotComeOnlineAnywhere(f"secret property {name} lost its value in a restore; set it again")
+        try:
+            return await in_thread(
+                self._resource_host.secret_keys.open, secret, resource_binding(self._instance.spec.resource_id, name)
+            )
+        except CannotOpen as problem:
+            raise CannotComeOnlineHere(f"secret property {name} cannot be read: {problem}") from problem
 
     @property
     @override

@@ -29,6 +29,7 @@ from typing import ClassVar, Final
 from quorate.model.resources.agents import TYPE_PREFIX, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.model.secret_rule import is_secret_name
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.ocf_metadata import ROOT, AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
@@ -267,8 +268,8 @@ class OcfAgent(SandboxedService):
     async def _environment(self, action: str, depth: int, *, is_probe: bool) -> dict[str, str]:
         values = dict(self.context.properties)
         for definition in self.manifest.properties:
-            if definition.secret:
-                values[definition.name] = await self.context.secret(definition.name)
+            if definition.may_be_secret and (secret := await self.context.secret(definition.name)) is not None:
+                values[definition.name] = secret
         return self._variables(action, self.context.name, values, depth=depth, is_probe=is_probe)
 
     @classmethod
@@ -419,5 +420,6 @@ def _property(parameter: Parameter) -> PropertyDefinition:
         required=parameter.required,
         choices=parameter.choices,
         words=f"{words} (default of the agent: {parameter.default})" if parameter.default else words,
-        secret="passw" in parameter.name.lower(),
+        secret=is_secret_name(parameter.name),
+        may_be_secret=True,
     )

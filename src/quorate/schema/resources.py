@@ -21,6 +21,9 @@ class NewResource(Value, frozen=True, kw_only=True):
     group: str
     type: str
     properties: dict[str, PropertyValue] = {}
+    secrets: tuple[str, ...] = ()
+    """The names of the given properties that must be stored as secrets. Parameters of OCF agents need this if their
+    names do not look secret. The request is refused if one of these properties cannot be secret."""
     common: dict[str, PropertyValue] = {}
     depends_on: str = ""
     """The resources that the new resource depends on, as an expression: `[addr] and ([disk1] or [disk2])`."""
@@ -39,6 +42,9 @@ class ResourceChange(Value, frozen=True, kw_only=True):
     """
 
     properties: dict[str, PropertyValue] = {}
+    secrets: tuple[str, ...] = ()
+    """The names of the given properties that must be stored as secrets. Parameters of OCF agents need this if their
+    names do not look secret. The request is refused if one of these properties cannot be secret."""
     common: dict[str, PropertyValue] = {}
     depends_on: str | None = None
     possible_owners: tuple[str, ...] | None = None

@@ -133,7 +133,7 @@ class Context(Protocol):
         the environment or as standard input, but not as an argument. Every user can see the arguments of a program.
 
         From then on, the resource host hides the value in logs and failure texts, also in those of programs that start
-        later. Of entries NAME=value in the form ENVIRONMENT, it hides the value. It cannot hide what you compute from it.
+        later. In the form ENVIRONMENT, it hides the value of each entry. It cannot hide what you compute from a secret.
         """
         ...
 

@@ -125,3 +125,43 @@ async def test_property_that_became_secret_later_must_be_set_again_before_online
     assert why_not_online(world) == {"secret_in_clear"}
     await set_pin(world, ["PIN=other"])
     assert (PIN in spec(world).properties, why_not_online(world)) == (False, set())
+
+
+AGENT = "ocf:heartbeat:Dummy"
+
+
+async def database_content(world: NodeInMemory) -> bytes:
+    shown = encode(await read_history(world))
+    return b"".join(item.value for item in (await world.store.read(prefixes=("",))).items) + shown
+
+
+async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(world: NodeInMemory) -> None:
+    await make_resource(world, "agent", type=AGENT, properties={"fake": "hush-1"}, secrets=("FAKE",))
+    await run(world, lambda v, o: change_resource(v, "agent", ResourceChange(properties={"fake": "hush-2"}), o))
+    several = ObjectPropertiesRequest(kind="resource", name="agent", properties={"fake": "hush-3"})
+    await run(world, lambda v, o: set_properties(v, SetPropertiesRequest(objects=(several,)), o))
+    await run(world, lambda v, o: copy_resource(v, "agent", CopyRequest(name="copy"), o))
+    copy = spec(world, "copy")
+    assert world.secret_keys.open(copy.secrets["fake"], place_of(copy, "fake")) == "hush-3"
+    assert b"hush" not in await database_content(world)
+
+
+async def test_value_that_is_given_as_secret_is_never_stored_in_clear_text(world: NodeInMemory) -> None:
+    request = ResourceChange(properties={"environment": ["PIN=hush"]}, secrets=("environment",))
+    with pytest.raises(Refused) as caught:
+        await run(world, lambda v, o: change_resource(v, "site", request, o))
+    (problem,) = caught.value.problems
+    assert (problem.code, problem.remedy.endswith(PIN)) == ("property_not_secret", True)
+
+
+async def test_password_in_an_ordinary_value_gets_one_warning_that_does_not_repeat_it(world: NodeInMemory) -> None:
+    request = ResourceChange(
+        properties={"environment": ["HOME=/srv", "DB_PASSWORD=hush"]}, common={"health_check": "http://a:hush@[::1]/"}
+    )
+    done = await run(world, lambda v, o: change_resource(v, "site", request, o))
+    found = {one.where for one in done.warnings if one.code == "secret_in_value"}
+    assert found == {"properties.environment", "health_check"}
+    assert "hush" not in repr(done)
+    assert (await set_pin(world, ["PASSWORD=hush"])).warnings == ()
+    group = await make_group(world, "other", properties={"description": "sign in with password=hush"})
+    assert [one.code for one in group.warnings] == ["secret_in_value"]

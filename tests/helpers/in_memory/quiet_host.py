@@ -11,6 +11,7 @@ from quorate.resource_host.calls import CallTable
 from quorate.resource_host.context import ResourceHost
 from quorate.resource_host.facilities import Facilities
 from quorate.resource_host.instance import Instance
+from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.start_notes import StartNotes
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
@@ -32,6 +33,7 @@ class QuietHost(ResourceHost):
 
     def __init__(self, secret_keys: SecretKeys | None = None) -> None:
         self.calls = CallTable()
+        self.known_secrets = KnownSecrets()
         self.secret_keys = secret_keys or sealing.read_keyring_text("")
         self.processes = MemoryProcesses(World())
         self.reports: list[State] = []

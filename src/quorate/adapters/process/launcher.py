@@ -78,7 +78,7 @@ class Launch(LocalValue, kw_only=True):
     socket: str = ""
     """The path of a socket that only the user of this program and root may use. Empty if there is none."""
     secrets: tuple[str, ...] = ()
-    """The texts that are hidden in logs. The caller of `Launcher.call` gets the true output, because it may parse it."""
+    """The texts that are hidden in logs. The caller of `Launcher.call` gets the true output, to parse it."""
 
 
 class Exit(LocalValue):

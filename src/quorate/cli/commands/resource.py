@@ -122,6 +122,7 @@ def create(
         group=group,
         type=type_name,
         properties=private,
+        secrets=tuple(parse_pairs("--secret-file", secrets)),
         common=shared,
         depends_on=depends_on,
         possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
@@ -238,6 +239,7 @@ def set_properties(
     private, shared = resource_properties(properties, secrets, common, find)
     request = ResourceChange(
         properties=private,
+        secrets=tuple(parse_pairs("--secret-file", secrets)),
         common=shared,
         depends_on=depends_on,
         possible_owners=None if not owners else () if named == ("any",) else named,

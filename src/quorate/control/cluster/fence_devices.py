@@ -20,9 +20,10 @@ from quorate.core.fencing.targets import agent_inputs
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.fencing import RANGES, RESERVED, FenceDevice, is_agent, is_secret
+from quorate.model.fencing import RANGES, RESERVED, FenceDevice, is_agent
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
+from quorate.model.secret_rule import is_secret_name
 from quorate.ports.fencing import AgentAnswer
 from quorate.ports.secret_keys import CannotOpen
 from quorate.runtime.threads import in_thread
@@ -56,7 +57,7 @@ def create_device(
         name=request.name,
         agent=request.agent,
         plugs=plugs,
-        parameters={name: value for name, value in request.parameters.items() if not is_secret(name)},
+        parameters={name: value for name, value in request.parameters.items() if not is_secret_name(name)},
         action=request.action,
         level=request.level,
         delay_ms=request.delay_ms,
@@ -64,7 +65,7 @@ def create_device(
         timeout_s=request.timeout_s,
         managed_by=request.managed_by,
     )
-    secrets = {**{n: v for n, v in request.parameters.items() if is_secret(n)}, **request.secrets}
+    secrets = {**{n: v for n, v in request.parameters.items() if is_secret_name(n)}, **request.secrets}
     device = with_secrets(device, secrets, change_context)
     warnings = () if installed else (warning("fence_agent_missing", where="agent", agent=request.agent),)
     key = _key(request.name)
@@ -104,7 +105,7 @@ def change_device(
     """
     device = find_device(view, name)
     given = {**request.parameters, **request.secrets}
-    hidden = {n for n in given if n in request.secrets or n in device.secrets or is_secret(n)}
+    hidden = {n for n in given if n in request.secrets or n in device.secrets or is_secret_name(n)}
     values = {n: v for n, v in given.items() if v is not None}
     asked = NewFenceDevice(
         name=device.name,

@@ -57,6 +57,7 @@ def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
             group=member.group,
             type=entry.type,
             properties=entry.properties | secrets,
+            secrets=entry.secrets,
             common=settings,
             possible_owners=entry.possible_owners,
         )
@@ -93,6 +94,7 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     unlisted = spec.secrets.keys() - set(entry.secrets)
     request = ResourceChange(
         properties=dict.fromkeys((*spec.properties, *unlisted)) | entry.properties | secrets,
+        secrets=entry.secrets,
         common=complete(RESOURCE, settings),
         depends_on=entry.depends_on,
         possible_owners=entry.possible_owners,

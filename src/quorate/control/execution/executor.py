@@ -13,6 +13,7 @@ from typing import Final, Generic, TypeVar
 
 from quorate.control.execution.change import Change, ChangeContext
 from quorate.control.execution.change_record import with_former_values
+from quorate.control.execution.clear_secrets import with_clear_secret_warnings
 from quorate.control.execution.context import Context
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -141,7 +142,7 @@ async def _execute(
         if read_keys:
             snapshot = await read_store(context, read_keys)
             await wait_for_replica(context, snapshot.position.revision)
-        change = command(context.view, snapshot, change_context)
+        change = with_clear_secret_warnings(context.view, command(context.view, snapshot, change_context))
         if change_context.preview:
             raise PreviewOnly(change.answer, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:

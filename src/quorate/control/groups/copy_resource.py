@@ -132,6 +132,7 @@ def _new_resource(
         group=target,
         type=one.type,
         properties={**one.properties, **given},
+        secrets=tuple(one.secrets),
         common={d.name: getattr(one, d.name) for d in RESOURCE_PROPERTIES if d.name != "managed_by"},
         depends_on=format_dependency(tuple(tuple(part) for part in kept if part)),
         possible_owners=tuple(node_name(view, node) for node in one.possible_owners),

@@ -46,6 +46,8 @@ from quorate.model.resources.resource_type import (
 )
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
+from quorate.model.secret_mask import SecretMask
+from quorate.model.secret_rule import secret_parts
 from quorate.schema.resources import NewResource, ResourceChange
 
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
@@ -54,15 +56,22 @@ _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
 
 
 def objections_of_type(
-    types: TypeCatalogue, name: str, type_name: str, given: Mapping[str, PropertyValue], present: ResourceSpec | None
+    types: TypeCatalogue,
+    name: str,
+    type_name: str,
+    given: Mapping[str, PropertyValue],
+    present: ResourceSpec | None,
+    secrets: Iterable[str] = (),
 ) -> list[Problem]:
     """Return what the type itself has against the given properties of a resource, although its manifest allows them.
 
-    `present` is the resource if it exists already. The check can take seconds, so run it in a thread.
+    `present` is the resource if it exists already. `secrets` names further secret properties. The check can take
+    seconds, so run it in a thread.
     """
     manifest = types.find(type_name)
     if manifest is None:
         return []
+    manifest = manifest.with_secrets((*secrets, *(present.secrets if present is not None else ())))
     values = _merged(manifest, present.properties if present is not None else {}, given)
     secrets_left = present is not None and not present.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
@@ -71,6 +80,8 @@ def objections_of_type(
     found, place = types.objection(manifest.name, name, values), "properties" if values else "type"
     if found is None:
         return []
+    mask = SecretMask(part for value in secret_values(manifest, given).values() for part in secret_parts(value))
+    found = replace(found, reason=mask.hide(found.reason))
     if found.only_needs_proof:
         return [warning("unit_requires_proof", where="type", unit=unit_of(manifest.name), reason=found.reason)]
     if not found.everywhere:
@@ -99,10 +110,12 @@ def create_resource(
     if view.find(view.resources, request.name) is not None:
         problems.append(name_taken("resource", request.name, "name"))
     group = find_group(view, request.group, problems)
-    manifest = types.find(request.type)
+    manifest = of_type = types.find(request.type)
     if manifest is None:
         problems.append(type_problem(types, request.type, "type"))
     else:
+        manifest = manifest.with_secrets(request.secrets)
+        problems += _not_secret_problems(manifest, request.secrets)
         problems += check_properties(manifest, request.properties, sealed=later_secrets)
         problems += instance_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name)
@@ -124,7 +137,7 @@ def create_resource(
         id=change_context.id,
         name=request.name,
         # A resource type that is not built in can be found only by the place of its code.
-        type=manifest.name if types.find(manifest.name) == manifest else request.type,
+        type=manifest.name if types.find(manifest.name) == of_type else request.type,
         group=group.id,
         properties=_canonical(manifest, request.properties),
         depends_on=expression,
@@ -166,6 +179,8 @@ def change_resource(
     if manifest is None:
         problems.append(type_problem(types, spec.type, "type"))
     else:
+        manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
+        problems += _not_secret_problems(manifest, request.secrets)
         secrets = secret_values(manifest, request.properties)
         properties = _merged(manifest, spec.properties, request.properties)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
@@ -209,6 +224,21 @@ def change_resource(
     problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
     return audited(change, change_context, "set", "resource")
+
+
+def _not_secret_problems(manifest: Manifest, names: Iterable[str]) -> list[Problem]:
+    """Return a problem for each property that was given as a secret, but would be stored in clear text."""
+    secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
+    return [
+        error(
+            "property_not_secret",
+            where=f"properties.{name}",
+            property=name,
+            type=manifest.display_name,
+            secrets=secrets,
+        )
+        for name in clear
+    ]
 
 
 def _node_address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:

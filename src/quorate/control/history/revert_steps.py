@@ -156,7 +156,10 @@ def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
             )
         case ResourceSpec():
             yield lambda view, change_context: resource_writing.create_resource(
-                view, _resource(target, view, record), replace(change_context, id=record.id)
+                view,
+                _resource(target, view, record),
+                replace(change_context, id=record.id),
+                later_secrets=record.secrets,
             )
             if record.secrets:
                 key = keys.SPEC_RESOURCE + record.id

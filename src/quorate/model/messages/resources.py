@@ -210,6 +210,17 @@ PROBLEMS: Final[Messages] = {
         cause="Only resources of the type Scheduled Job run at certain times.",
         remedy="give the name of a Scheduled Job; `quorate resource list` shows the type of each resource",
     ),
+    "secret_in_value": Message(
+        "{setting} of {name} seems to contain a secret ({secret}), which every viewer can read",
+        cause="Ordinary values are not encrypted. They appear in the status, in exports and in the history.",
+        remedy="choose a new secret, remove the old one from {setting}, and set a secret property with --secret-file "
+        "NAME=FILE, for example secret_environment of a program, or password of a file system",
+    ),
+    "property_not_secret": Message(
+        "property {property} of resource type {type} cannot be secret",
+        cause="Only secret properties and the parameters of OCF agents are stored encrypted.",
+        remedy="give the value with --set if every viewer may read it; this type has these secrets: {secrets}",
+    ),
     "secret_in_clear": Message(
         "{property} of resource {resource} is not encrypted, because it was set before its type made it secret",
         cause="Everybody who can read the cluster database can read the value.",

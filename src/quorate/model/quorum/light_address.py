@@ -18,6 +18,7 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
+from quorate.model.secret_rule import is_secret_name
 
 LightKind = Literal["share", "s3", "azure"]
 
@@ -59,7 +60,6 @@ _ENDPOINT: Final = re.compile(
     r"https?://(?:[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?(?:/[A-Za-z0-9._-]+)*/?"
 )
 _LONGEST_PREFIX: Final = 512
-_SECRETS: Final = ("key", "secret", "token", "sas", "sig", "password", "credential")
 
 
 def read_light_address(kind: LightKind, text: str) -> LightAddress:
@@ -139,7 +139,7 @@ def _parts(
 
 def _unknown(key: str, known: tuple[str, ...]) -> Problem:
     """Return the problem of an unknown option. Its value is not repeated, because it can be a secret."""
-    if any(word in key.lower() for word in _SECRETS):
+    if is_secret_name(key):
         return error("light_address_secret", where="witness", option=quoted(key))
     similar = similar_name(key, known)
     return error(

@@ -115,6 +115,9 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     takes_effect: TakesEffect = TakesEffect.NEXT_ONLINE
     secret: bool = False
     """If true, the value is stored encrypted and never shown. The resource type reads it only with `Context.secret`."""
+    may_be_secret: bool = False
+    """If true, an administrator can make the value secret for one resource. So the type must ask `Context.secret`
+    first, and use `Context.properties` if the answer is None."""
     exclusive: bool = False
     """If true, only one resource of this type should have a certain value, for example an address. For a second
     resource with the same value, the cluster shows a warning. In a type of the class STORAGE, the value names a disk,

@@ -8,10 +8,10 @@ and the name in Quorate (`command_line`), in upper or lower case.
 from __future__ import annotations
 
 import enum
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
-from quorate.model.base import Value
+from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, similar_name, warning
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import (
@@ -131,6 +131,15 @@ class Manifest(Value, frozen=True, kw_only=True):
     def has(self, characteristic: Characteristic) -> bool:
         """Return True if the type has all these characteristics."""
         return characteristic in Characteristic(self.characteristics)
+
+    def with_secrets(self, names: Iterable[str]) -> Manifest:
+        """Return the manifest for one resource, in which these properties are secret too, if they may be."""
+        chosen = {found.name for name in names if (found := self.find(name)) is not None and found.may_be_secret}
+        if not chosen:
+            return self
+        return replace(
+            self, properties=tuple(replace(one, secret=True) if one.name in chosen else one for one in self.properties)
+        )
 
     def find(self, given_name: str) -> PropertyDefinition | None:
         """Return the property with this name or WSFC name. Upper and lower case are equal."""

@@ -1,0 +1,86 @@
+"""The rule for what is secret, and the mask that hides secrets in texts and in output."""
+
+from __future__ import annotations
+
+import json
+import random
+import shlex
+from base64 import b64encode, urlsafe_b64encode
+from urllib.parse import quote, quote_plus
+
+import pytest
+
+from quorate.model.secret_mask import MaskedStream, SecretMask, shortened
+from quorate.model.secret_rule import IN_URL, is_secret_name, secret_parts, secrets_in_text
+
+
+def test_names_of_secrets_are_told_from_names_of_their_files() -> None:
+    secret = "passwd test_pass monpassword secret API_TOKEN apikey community hexadecimal_kg MYSQL_PWD client-secret sig"
+    plain = "password_script key_file keyfile bypass port_hairpin smb_passdb_backend max_tokens password_encryption"
+    assert [name for name in secret.split() if not is_secret_name(name)] == []
+    assert [name for name in plain.split() if is_secret_name(name)] == []
+
+
+@pytest.mark.parametrize(
+    ("text", "found"),
+    [
+        ("vers=3,username=a,password=hush,ro", [("password", "hush")]),
+        ("serve --db-password='two words'", [("db-password", "two words")]),
+        ("DSN=password=hush", [("password", "hush")]),
+        ("DB=postgres://app:p@ss@db:5432/x", [(IN_URL, "p@ss")]),
+        ("https://example.org:8443/a@b?token=hush&x=1", [("token", "hush")]),
+        ("credentials=/etc/smb password=$PASSWORD use_password=true ssh://anna@server password=", []),
+    ],
+)
+def test_secrets_are_found_in_options_and_addresses(text: str, found: list[tuple[str, str]]) -> None:
+    assert list(secrets_in_text(text)) == found
+
+
+def test_each_part_of_a_secret_is_hidden_alone() -> None:
+    entries = ["API_TOKEN=value", "DB=postgres://app:p%40ss@db/x", "HOOK=https://chat.example/T0/B1/xyz", "K=one\ntwo2"]
+    mask = SecretMask(secret_parts(entries, has_names=True))
+    assert mask.hide("API_TOKEN=value value p%40ss p@ss /T0/B1/xyz two2") == "API_TOKEN=*** *** *** *** /*** ***"
+
+
+def test_short_secret_is_hidden_as_a_word_and_one_character_with_its_name() -> None:
+    mask = SecretMask(secret_parts(["PIN=123", "DEBUG=1", "EMPTY="], has_names=True))
+    assert mask.hide("pin 123, port 41234, code 1, DEBUG=1") == "pin ***, port 41234, code 1, ***"
+
+
+def test_secret_is_hidden_in_the_forms_that_libraries_print() -> None:
+    secret = "k9?>  it's/\"ü\\>>?zq"
+    mask, data = SecretMask(secret_parts(secret)), secret.encode()
+    for form in (quote(secret), quote(secret, safe=""), quote_plus(secret), " ".join(secret.split())):
+        assert mask.hide(form) == "***"
+    for form in (repr(secret), json.dumps(secret), shlex.quote(secret)):
+        assert mask.hide(form)[1:-1] == "***"
+    for user in (b"", b"a:", b"abc:", b"ab:"):
+        for encode in (b64encode, urlsafe_b64encode):
+            assert len(mask.hide(encode(user + data).decode())) <= len(b64encode(user) + b"***")
+
+
+def test_piece_of_a_secret_at_a_cut_is_hidden() -> None:
+    mask = SecretMask(["correct-horse"])
+    assert mask.hide(shortened("sent correct-horse", 15) + "; restarted") == "sent ***…; restarted"
+    assert mask.hide("start: …t-horse was sent") == "start: …*** was sent"
+
+
+def test_output_is_the_same_however_it_is_divided() -> None:
+    chance = random.Random(1)
+    for _ in range(3000):
+        mask = SecretMask("".join(chance.choices("ab-", k=chance.randint(2, 6))) for _ in range(3))
+        text = "".join(chance.choices("aab-\n", k=30))
+        stream, cuts = MaskedStream(mask), sorted(chance.choices(range(31), k=chance.randint(1, 20)))
+        pieces = [stream.feed(text[a:b].encode()) for a, b in zip([0, *cuts], [*cuts, 30], strict=True)]
+        shown = b"".join((*pieces, stream.feed(b"", is_last=True))).decode()
+        assert shown == mask.hide(text)
+        assert not any(part in shown for part in mask.parts if len(part) >= 4)
+
+
+def test_whole_lines_are_never_held_back() -> None:
+    stream = MaskedStream(SecretMask(["correct-horse"]))
+    assert [stream.feed(data) for data in (b"all correct\n", b"is corr", b"ect\n")] == [
+        b"all correct\n",
+        b"is ",
+        b"correct\n",
+    ]
