@@ -134,7 +134,7 @@ async def test_only_the_end_of_a_very_long_output_is_kept(tmp_path: Path) -> Non
 
 
 async def test_password_at_the_cut_of_a_long_output_is_removed_completely(tmp_path: Path) -> None:
-    assert (await call(Real(tmp_path), "off", how="far")).words == "the end"
+    assert (await call(Real(tmp_path), "off", how="far")).words == "…*** the end"
 
 
 def _ends(process: int) -> bool:

@@ -151,7 +151,7 @@ async def test_log_line_of_a_resource_type_is_cut_after_500_characters() -> None
     watcher = Watcher()
     watcher.control("say", "x" * 501)
     await watcher.until(lambda: bool(watcher.answers))
-    assert watcher.resource_host.logged == [("r", "x" * 500)]
+    assert watcher.resource_host.logged == [("r", "x" * 499 + "…")]
 
 
 @pytest.mark.parametrize("value", [["PIN"], "PIN=hush", [1]])

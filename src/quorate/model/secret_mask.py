@@ -80,6 +80,8 @@ class MaskedStream:
         for begin, end in self._mask.places(data):
             if begin >= until:
                 break
+            if begin == 0 and self._passed:
+                continue  # the last call has judged this place, and knew what stood before it
             if begin >= at:
                 pieces += (data[at:begin], HIDDEN)
             at = max(at, end)

@@ -229,6 +229,7 @@ def change_resource(
 def _not_secret_problems(manifest: Manifest, names: Iterable[str]) -> list[Problem]:
     """Return a problem for each property that was given as a secret, but would be stored in clear text."""
     secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
+    clear = dict.fromkeys(found.name for found in map(manifest.find, names) if found is not None and not found.secret)
     return [
         error(
             "property_not_secret",
