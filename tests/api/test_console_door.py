@@ -100,3 +100,16 @@ async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path)
         writer.transport.abort()
     await door.stop()
     (await started[0]).close()
+
+
+async def test_door_knows_if_the_console_did_not_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorate.api.console_door.START_LIMIT_S", 0.0)
+    door, port = await open_door(tmp_path / "console.sock", os.geteuid())
+    first = await browser(port)
+    assert (await answers(first), door.start_has_failed) == (False, True)
+    async with await asyncio.start_unix_server(echo, tmp_path / "console.sock"):
+        second = await browser(port)
+        assert (await answers(second), door.start_has_failed) == (True, False)
+        for _, writer in (first, second):
+            writer.transport.abort()
+        await door.stop()

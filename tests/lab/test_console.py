@@ -36,6 +36,7 @@ def test_person_signs_in_with_a_link_or_a_password_and_sees_the_cluster(two_node
     own = {"sec-fetch-site": "same-origin"}
     with httpx2.Client(base_url=address, verify=False, trust_env=False) as browser:
         until("the console answers", lambda: _answers(browser), LIMIT_S)
+        assert Path(f"/proc/{process_of(two_nodes)}").stat().st_uid != 0
         assert browser.post("/sign-in", data={"code": code}, headers=own).status_code == 303
         page = browser.get("/").text
         assert "Live from node1" in page

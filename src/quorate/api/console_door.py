@@ -53,6 +53,8 @@ class ConsoleDoor:
         `start_console` is called when nobody listens there. It returns before the console has started.
         """
         self._console, self._user_id, self._start_console = console, user_id, start_console
+        self.start_has_failed = False
+        """True if the last browser has waited in vain for the console."""
         self._passed = set[_Passed]()
         self._servers: dict[tuple[str, int], asyncio.Server] = {}
         self._certificates: dict[tuple[str, int], ssl.SSLContext] = {}
@@ -126,14 +128,18 @@ class ConsoleDoor:
         deadline_s = None
         while True:
             try:
-                return await self._connect_once(address, port)
+                streams = await self._connect_once(address, port)
             except (ConnectionRefusedError, FileNotFoundError):
                 now_s = asyncio.get_running_loop().time()
                 if deadline_s is None:
                     self._start_console()
                     deadline_s = now_s + START_LIMIT_S
                 elif now_s >= deadline_s:
+                    self.start_has_failed = True
                     raise
+            else:
+                self.start_has_failed = False
+                return streams
             await asyncio.sleep(START_CHECK_INTERVAL_S)
 
     async def _connect_once(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

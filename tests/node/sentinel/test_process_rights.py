@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -27,7 +29,7 @@ from quorate.node.sentinel.processes import Children
 from quorate.node.sentinel.process_rights import ProcessRights
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
-for folder in (paths.hosts, paths.pki, paths.store, paths.run / "temporary-member"):
+for folder in (paths.hosts, paths.console, paths.pki, paths.store, paths.run / "temporary-member"):
     folder.mkdir(parents=True)
 (paths.pki / "node-ca.pem").write_text("authority")
 children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, ProcessRights(paths))
@@ -122,3 +124,28 @@ def test_database_with_files_elsewhere_starts_and_logs_that_it_sees_all_files(tm
     assert output.endswith("found")
     assert "process etcd has more rights than it needs: it can see all files" in output
     assert f"No such file or directory: '{elsewhere}'" in output
+
+
+REPORT = """
+import ctypes, json, os, resource, quorate.web.server, closed_module
+number = ctypes.c_int()
+ctypes.CDLL(None).prctl(2, ctypes.byref(number))  # PR_GET_PDEATHSIG
+open("console.sock", "w")
+ids = [*os.getresuid(), *os.getresgid(), *os.getgroups()]
+score = int(open("/proc/self/oom_score_adj").read())
+print(json.dumps([0 in ids, resource.getrlimit(resource.RLIMIT_DATA)[1], score, number.value]))
+"""
+
+
+@pytest.mark.parametrize("mode", [0o755, 0o700], ids=["open_folder", "closed_folder"])
+def test_console_is_not_root_has_limited_memory_and_ends_with_the_sentinel(mode: int, tmp_path: Path) -> None:
+    """No package has made a user for it here. In the closed folder, its code lies as if it were installed in /root."""
+    with tempfile.TemporaryDirectory() as home:
+        code = Path(home, "code")
+        code.mkdir()
+        (code / "closed_module.py").touch()
+        Path(home).chmod(mode)
+        command = (sys.executable, "-P", "-c", RUN_ONCE, tmp_path, "console", sys.executable, "-P", "-c", REPORT)
+        subprocess.run(command, env={**os.environ, "PYTHONPATH": str(code)}, check=True)
+    printed = (tmp_path / "var/log/quorate/console.log").read_text()
+    assert printed == json.dumps([False, 512 << 20, 1000, signal.SIGKILL]) + "\n"

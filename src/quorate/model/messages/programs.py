@@ -51,6 +51,13 @@ PROBLEMS: Final[Messages] = {
         "renew the certificate, and tries again every minute.",
         remedy="run on {node!n}: quorate node renew-certificate",
     ),
+    "console_not_started": Message(
+        "the web console does not start on {node!n}",
+        cause="The console never runs as root. If Quorate was installed without the Debian package, the user of the "
+        "console may be unable to read its code.",
+        remedy="read {log} there. After 'Permission denied' or a missing module, let all users read the folder in "
+        "which Quorate is installed (chmod -R a+rX). Or set console_port = 0 in node.toml",
+    ),
     "node_waits_for_links": Message(
         "this node does not form a cluster yet; networks that it cannot use: {networks} (the link is down, or the "
         "address is missing: {addresses})",

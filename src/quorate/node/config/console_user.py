@@ -1,25 +1,30 @@
-"""Find the user that runs the web console.
+"""Find the user that runs the web console. It is never root (decision 0180).
 
-The Debian package makes this user. Without the package, the console runs as the user that runs the node, because
-another user could not read its code. The sentinel loads this module, so this module uses only Python's standard
-library.
+The sentinel loads this module, so this module uses only Python's standard library.
 """
 
 from __future__ import annotations
 
 import os
 import pwd
-import sys
 from typing import Final
 
 CONSOLE_USER: Final = "quorate-console"
+"""The Debian package makes this user."""
+NAMELESS_ID: Final = 65_530
+"""The number of the user and of its group on a machine without that user.
+
+Neither Debian nor systemd gives this number to anybody. `nobody` would not do: its other programs could read passwords
+in the memory of the console.
+"""
 
 
-def console_user() -> int:
-    """Return the id of the user that runs the web console."""
-    if os.geteuid() != 0 or not sys.flags.isolated:
-        return os.geteuid()
+def console_ids() -> tuple[int, int]:
+    """Return the numbers of the user that runs the web console, and of its group."""
+    if os.geteuid() != 0:
+        return os.geteuid(), os.getegid()
     try:
-        return pwd.getpwnam(CONSOLE_USER).pw_uid
+        user = pwd.getpwnam(CONSOLE_USER)
     except KeyError:
-        return os.geteuid()
+        return NAMELESS_ID, NAMELESS_ID
+    return (user.pw_uid, user.pw_gid) if user.pw_uid and user.pw_gid else (NAMELESS_ID, NAMELESS_ID)

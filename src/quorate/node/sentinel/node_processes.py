@@ -18,7 +18,6 @@ from typing import Final
 
 from quorate.adapters.process.processor_wait import ProcessorWait
 from quorate.core.authority.timings import Timings
-from quorate.node.config.console_user import console_user
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
@@ -86,17 +85,14 @@ class NodeProcesses:
         self.run_host("shared", now)
         self.children.keep(SERVICE, SERVICE_PROGRAM, now, essential=True)
         if self._has_console:
-            folder = self._file_paths.console
-            folder.mkdir(mode=0o700, exist_ok=True)
-            os.chown(folder, console_user(), -1)
-            if console_user() == 0:
-                log("the web console runs as root, because there is no user quorate-console; create this system user")
+            self._file_paths.console.mkdir(mode=0o700, exist_ok=True)
 
     def run_console(self, now: float) -> None:
         """Keep the web console running, if this node has one."""
         if self._has_console:
-            sockets = self._file_paths.console_service_socket, self._file_paths.console_socket
-            self.children.keep(CONSOLE, python_module("quorate.web.server", *map(str, sockets)), now)
+            # The console starts in the folder of these sockets.
+            sockets = self._file_paths.console_service_socket.name, self._file_paths.console_socket.name
+            self.children.keep(CONSOLE, python_module("quorate.web.server", *sockets), now)
 
     def run_host(self, name: str, now: float) -> None:
         """Keep a resource host with this name running."""

@@ -12,14 +12,16 @@ from __future__ import annotations
 
 import contextlib
 import os
-import pwd
+import resource
+import stat
+import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.adapters.process import capabilities, kernel
 from quorate.files.mounts import mounts_are_shared
-from quorate.node.config.console_user import console_user
+from quorate.node.config.console_user import console_ids
 from quorate.node.hardening import log
 
 if TYPE_CHECKING:
@@ -34,6 +36,10 @@ _SYSTEM: Final = (
 data."""
 _LINKS: Final = ("*", "*/member/*")
 """Places in the folder of a database where an administrator may have put a link to another disk."""
+CONSOLE_MEMORY_BYTES: Final = 512 << 20
+"""The largest memory for the data of the web console, which normally needs a tenth of it."""
+CONSOLE_OUT_OF_MEMORY_SCORE: Final = 1000
+"""The highest score: if memory runs out, the kernel ends the console before any program of a resource."""
 
 
 class ProcessRights:
@@ -42,6 +48,7 @@ class ProcessRights:
     def __init__(self, file_paths: FilePaths) -> None:
         self._keys = file_paths.pki
         self._hidden = file_paths.hosts
+        self._console = file_paths.console
         self._data = {"etcd": file_paths.store, "temporary-member": file_paths.run / "temporary-member"}
         """The folder to which each database process writes, by the name of the process."""
 
@@ -50,13 +57,14 @@ class ProcessRights:
         refused: list[str] = []
         if child.name in self._data:
             with _collect_refusals(refused, "it can see all files"):
-                self._see_only(self._data[child.name], _paths_in(child.argv))
+                if not mounts_are_shared():
+                    raise OSError("mounts are private on this machine")
+                self._see_only((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
                 _forbid(capabilities.NOT_FOR_THE_DATABASE)
             kernel.forbid_new_privileges()
         elif child.name == "console":
-            kernel.forbid_new_privileges()
-            _become(console_user())
+            self._confine_console()
         elif child.essential:
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
                 _forbid(capabilities.NOT_FOR_THE_SERVICE)
@@ -65,13 +73,31 @@ class ProcessRights:
         if refused:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")
 
-    def _see_only(self, data: Path, needed: Iterable[Path]) -> None:
-        """Enter a mount namespace in which this process sees only keys, data and programs.
+    def _confine_console(self) -> None:
+        """Limit the memory, and give up root. Raises OSError: without these limits, the console must not run."""
+        user_id, group_id = console_ids()
+        limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
+        resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
+        Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OUT_OF_MEMORY_SCORE))
+        kernel.forbid_new_privileges()
+        folder = self._console.absolute()
+        if user_id != os.geteuid():
+            os.chown(folder, user_id, group_id, follow_symlinks=False)
+            code = _code_folders()
+            if any(map(_is_in_closed_folder, code)):  # for example, Quorate was installed below /root
+                os.umask(0o022)
+                self._see_only(code, folder, (Path(sys.executable),))
+        os.chdir(folder)  # the console finds its sockets here, whatever the rights of the folders above are
+        if user_id != os.geteuid():
+            os.setgroups(())
+            os.setresgid(group_id, group_id, group_id)
+            os.setresuid(user_id, user_id, user_id)
+
+    def _see_only(self, readable: Iterable[Path], data: Path, needed: Iterable[Path]) -> None:
+        """Enter a mount namespace in which this process sees only programs, some `readable` folders, and its `data`.
 
         Raises OSError if the kernel refuses. The process then sees the same files as before.
         """
-        if not mounts_are_shared():
-            raise OSError("mounts are private on this machine")
         former = os.open("/proc/self/ns/mnt", os.O_RDONLY | os.O_CLOEXEC)
         kernel.unshare(kernel.CLONE_NEWNS)
         try:
@@ -80,7 +106,8 @@ class ProcessRights:
             kernel.mount("tmpfs", str(root), "tmpfs", kernel.MS_NOSUID)
             for path in map(Path, _SYSTEM):
                 _bind_system_path(root, path)
-            _make_read_only(_bind_mount(root, self._keys.absolute(), kernel.MS_REC))
+            for path in readable:
+                _make_read_only(_bind_mount(root, path.absolute(), kernel.MS_REC))
             _bind_mount(root, data.absolute(), kernel.MS_REC)
             _make_read_only(root)
             kernel.change_root(str(root))
@@ -111,13 +138,19 @@ def _paths_in(words: Iterable[str]) -> list[Path]:
     return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
 
 
-def _become(user_id: int) -> None:
-    """Run as this user from now on, without any other group. Raises OSError."""
-    if user_id != os.geteuid():
-        group_id = pwd.getpwuid(user_id).pw_gid
-        os.setgroups(())
-        os.setresgid(group_id, group_id, group_id)
-        os.setresuid(user_id, user_id, user_id)
+def _code_folders() -> list[Path]:
+    """Return the folders with Python and Quorate that are not among those of the system. None is inside another one."""
+    names = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix), *sys.path)
+    found = list[Path]()
+    for path in sorted({Path(name) for name in names if name.startswith("/") and name != "/"}):
+        if path.is_dir() and not any(path.is_relative_to(outer) for outer in (*_SYSTEM, *found)):
+            found.append(path)
+    return found
+
+
+def _is_in_closed_folder(path: Path) -> bool:
+    """Return True if ordinary users cannot enter one of the folders above this path."""
+    return any(not folder.stat().st_mode & stat.S_IXOTH for folder in (*path.parents, *path.resolve().parents))
 
 
 def _forbid(numbers: Iterable[int]) -> None:

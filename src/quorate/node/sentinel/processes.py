@@ -300,6 +300,7 @@ class Children:
             with contextlib.suppress(OSError):  # the process only needs more processor time
                 kernel.set_timer_slack(DATABASE_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)
+            end_with_parent(parent)  # the kernel forgets this when the user changes
             os.execve(child.argv[0], list(child.argv), {**os.environ, **child.environment})  # noqa: S606
         except OSError as problem:
             os.write(2, f"{child.argv[0]}: {problem}\n".encode())

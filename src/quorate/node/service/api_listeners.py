@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Final
 from quorate.certificates import load_library
 from quorate.model.base import Damaged, decode
 from quorate.model.nodes import NodeSpec
-from quorate.model.problems import Problem
+from quorate.model.problems import Problem, warning
 from quorate.model.records import WatchBatch
-from quorate.node.config.console_user import console_user
+from quorate.node.config.console_user import console_ids
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.api_context import ApiContext
@@ -79,6 +79,13 @@ class ApiListeners:
         await self._open_door(addresses, "node")
         self._listen_at_new_addresses()
         await self._listen_for_cluster()
+
+    def console_problem(self) -> Problem | None:
+        """Return a problem if the web console did not start for the last browser."""
+        if self._door is None or not self._door.start_has_failed:
+            return None
+        node, file = self._context.own_spec().name, self._context.file_paths.log / "console.log"
+        return warning("console_not_started", where=f"node.{node}", node=node, log=file)
 
     def use_cluster_addresses(self, addresses: tuple[str, ...]) -> None:
         """Listen at these addresses of the cluster, with the certificate in the files of this node."""
@@ -174,9 +181,9 @@ def _load_console(context: NodeContext) -> tuple[ConsoleDoor, ConsoleSocket] | N
 
     if not context.settings.console_port:
         return None
-    paths = context.file_paths
-    door = ConsoleDoor(paths.console_socket, console_user(), lambda: context.send_to_sentinel(RunConsole()))
-    return door, ConsoleSocket(paths.console_service_socket, console_user())
+    paths, (user_id, _) = context.file_paths, console_ids()
+    door = ConsoleDoor(paths.console_socket, user_id, lambda: context.send_to_sentinel(RunConsole()))
+    return door, ConsoleSocket(paths.console_service_socket, user_id)
 
 
 def _load_forwarder() -> type[Forwarder]:

@@ -17,6 +17,7 @@ from quorate.node.context import NodeContext
 from quorate.node.keys.certificate_renewal import clock_problem
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
+from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.background import BackgroundTasks
 from quorate.node.service.link_wait import LinkWait, lost_addresses, working_addresses
 from quorate.runtime.clock import boot_time_s
@@ -27,6 +28,7 @@ class NodeProblems(LocalValue):
 
     context: NodeContext
     background: BackgroundTasks
+    listeners: ApiListeners
     links: LinkWait
     light: LightWitnessTask
     quorum: QuorumResourceTask
@@ -49,6 +51,7 @@ class NodeProblems(LocalValue):
             self._older_disk(),
             self._taken_port(),
             self._older_release(),
+            self.listeners.console_problem(),
         )
         return (
             *background.compaction.problems,

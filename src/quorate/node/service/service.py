@@ -103,6 +103,7 @@ class Service:
         self._problems = NodeProblems(
             context,
             background=self._background,
+            listeners=self._api,
             links=self._links,
             light=self._light,
             quorum=self._quorum,
