@@ -30,7 +30,13 @@ settings.load_profile("quorate")
 """A property has no time limit, because the machine may be busy; `bench/` measures time. In CI, every run uses the same
 examples. Other runs use new ones, and the soak uses many more."""
 
-pytest_plugins = ["common_fixtures", "real_nodes.logs_of_failed_tests", "real_nodes.shared_clusters", "user_folders"]
+pytest_plugins = [
+    "common_fixtures",
+    "hidden_faults",
+    "real_nodes.logs_of_failed_tests",
+    "real_nodes.shared_clusters",
+    "user_folders",
+]
 
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 _RUN = int(os.environ.get("QUORATE_TEST_RUN", "0"))

@@ -18,13 +18,13 @@ import asyncio
 import ctypes
 import socket
 import struct
-import threading
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from types import ModuleType
 from typing import Final
 
+from quorate.runtime.threads import start_thread
 from quorate.wire import arp, ndp
 from quorate.wire.netlink import address_bytes, address_text
 
@@ -182,7 +182,7 @@ class _PacketSocket:
         if self._socket.fileno() != -1:
             asyncio.get_running_loop().remove_reader(self._socket)
             opened = socket.socket(fileno=self._socket.detach())
-            threading.Thread(target=opened.close, name="close packet socket", daemon=True).start()
+            _ = start_thread(opened.close, "close packet socket", daemon=True)
 
     def _read(self) -> None:
         for _ in range(_FRAMES_AT_ONCE):

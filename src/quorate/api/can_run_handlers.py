@@ -15,6 +15,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
 from quorate.model.resources.units import unit_of
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
 
@@ -74,7 +75,9 @@ async def _answers_in_time(
 ) -> dict[int, NodeAnswer | None]:
     """Return the answer of each node, or None for a node that does not answer in time."""
     loop = asyncio.get_running_loop()
-    tasks = {node: asyncio.create_task(question) for node, question in questions.items()}
+    tasks = {
+        node: start_task(question, f"question to node {node}", raises=Exception) for node, question in questions.items()
+    }
     waiting, deadline_s = set(tasks.values()), loop.time() + FIRST_ANSWER_LIMIT_S
     try:
         while waiting and (left_s := deadline_s - loop.time()) > 0:

@@ -27,6 +27,7 @@ from quorate.api.strangers import ACCEPT_BATCH, HANDSHAKE_LIMIT_S, UnidentifiedC
 from quorate.control.events.stream import EventContext
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
+from quorate.runtime.tasks import start_supervised, start_task
 
 BACKLOG: Final = 128
 STOP_LIMIT_S: Final = 2.0
@@ -111,8 +112,8 @@ class ApiServer:
             problems += await self._listen_for_console(config, console)
         if tls is not None:
             problems += await self._listen_tls(tcp, tls)
-            self._revocation_task = asyncio.create_task(
-                self._close_revoked_connections(context), name="revoked callers"
+            self._revocation_task = start_supervised(
+                "revoked callers", lambda: self._close_revoked_connections(context)
             )
         return tuple(problems)
 
@@ -202,7 +203,7 @@ class ApiServer:
                 missing[endpoint] = problem
         if missing:
             retry = self._retry_listeners(list(missing), config, strangers)
-            self._retry_tasks.append(asyncio.create_task(retry, name="taken ports"))
+            self._retry_tasks.append(start_task(retry, "taken ports"))
         return list(missing.values())
 
     async def _retry_listeners(

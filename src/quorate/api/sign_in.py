@@ -29,6 +29,7 @@ from quorate.model.records import Put, guard
 from quorate.model.sessions import Password, SignedIn
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInAnswer, SignInRequest
 from quorate.wire.console_connection import session_text
@@ -62,7 +63,7 @@ class SignIns:
         person = sessions.caller_of_session(view, known.record if known else self._only_here.get(own), now_s)
         if person is not None and known is not None and (later := sessions.extended(known.record, now_s)) is not None:
             key = keys.SESSION + own
-            task = asyncio.create_task(self._extend(key, guard(key, known), later))
+            task = start_task(self._extend(key, guard(key, known), later), "longer session")
             self._extensions.add(task)
             task.add_done_callback(self._extensions.discard)
         return person

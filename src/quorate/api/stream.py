@@ -12,6 +12,7 @@ from typing import Final
 
 from quorate.control.events.stream import EventBus
 from quorate.model.base import encode_all_fields
+from quorate.runtime.tasks import start_task
 from quorate.schema.events import Event
 
 KEEP_ALIVE_S: Final = 15.0
@@ -43,6 +44,10 @@ async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
             yield b": still here\n\n"
 
 
+async def _next(events: AsyncIterator[Event]) -> Event | None:
+    return await anext(events, None)
+
+
 async def event_stream(
     bus: EventBus, after: str | None, kinds: frozenset[str], idle_s: float | None
 ) -> AsyncIterator[bytes]:
@@ -60,7 +65,7 @@ async def event_stream(
     else:
         yield b": quorate events\n\n"
     events = bus.subscribe(after)
-    next_event = asyncio.ensure_future(anext(events, None))
+    next_event = start_task(_next(events), "next event", raises=Exception)
     try:
         while True:
             left_s = KEEP_ALIVE_S if idle_s is None else idle_since_s + idle_s - clock.time()
@@ -78,7 +83,7 @@ async def event_stream(
                 yield format_event(event)
                 idle_since_s = clock.time()
             after = event.id
-            next_event = asyncio.ensure_future(anext(events, None))
+            next_event = start_task(_next(events), "next event", raises=Exception)
     finally:
         next_event.cancel()
         with contextlib.suppress(asyncio.CancelledError):

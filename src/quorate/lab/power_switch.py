@@ -48,7 +48,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
 
     path = lab.folder / SHARED_FOLDER / SOCKET
     with socketserver.ThreadingUnixStreamServer(str(path), Connection) as server:
-        thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.1}, daemon=True)
+        thread = threading.Thread(target=server.serve_forever, args=(0.1,), daemon=True)
         thread.start()
         try:
             yield

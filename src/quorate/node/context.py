@@ -24,8 +24,10 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.identity import Identity, Replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
+from quorate.node.replica_file import ReplicaFile
 from quorate.ports.store import Store
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import Supervisor
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
@@ -64,6 +66,9 @@ class NodeContext:
 
         The service uses this copy until it has read the database.
         """
+        self.replica_file = ReplicaFile(file_paths, replica)
+        self.supervisor = Supervisor()
+        """Gets the errors of all work that is not essential."""
         self.membership = membership
         self.view = view
         self.etcd_client = etcd_client

@@ -26,6 +26,7 @@ from quorate.model.records import (
 )
 from quorate.ports.store import OutcomeUnknown, Store, StoreAlarm, StoreError
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.telemetry import Durations, Measurements
 
@@ -136,7 +137,7 @@ async def _read(store: Store, request: ReadRequest, limit_s: float) -> Answered:
     asked, done = list[asyncio.Task[Answered]](), set[asyncio.Task[Answered]]()
     try:
         for left in range(MAX_READ_ATTEMPTS, 0, -1):
-            asked.append(asyncio.create_task(ask(left * limit_s)))
+            asked.append(start_task(ask(left * limit_s), "read", raises=Exception))
             done, _ = await asyncio.wait(asked, timeout=limit_s, return_when=asyncio.FIRST_COMPLETED)
             if done:
                 break
@@ -164,7 +165,8 @@ async def _commit(store: Store, request: CommitRequest, limit_s: float) -> Commi
     try:
         for part in (*(COPY_AFTER if is_executed_once else ()), None):
             left_s = ends_at_s - boot_time_s()
-            copies.append(asyncio.create_task(store.commit(request.guards, request.writes, timeout_s=left_s)))
+            commit = store.commit(request.guards, request.writes, timeout_s=left_s)
+            copies.append(start_task(commit, "commit", raises=Exception))
             wait_s = None if part is None else part * limit_s
             done, _ = await asyncio.wait(copies, timeout=wait_s, return_when=asyncio.FIRST_COMPLETED)
             if done:

@@ -28,6 +28,7 @@ from quorate.adapters.netlink import (
 from quorate.resource_host.address_table import AddressTable
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_supervised, start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
 from quorate.wire.holdings import AddressHolding
 
@@ -122,7 +123,7 @@ class HostedAddresses(Addresses):
     @override
     def announce(self, address: ServiceAddress) -> None:
         _cancel(self._announcements, address)
-        self._announcements[address] = asyncio.create_task(self._announce(address), name=f"announce {address.address}")
+        self._announcements[address] = start_supervised(f"announce {address.address}", lambda: self._announce(address))
 
     @override
     async def remove(self, address: ServiceAddress) -> None:
@@ -186,7 +187,7 @@ class HostedAddresses(Addresses):
         """Begin to add an address again. Return False if the resource has not added it, or has lost it for good."""
         if address in self._watches and address not in self._restorations:
             work = self._restore(address, self._watches[address], why)
-            self._restorations[address] = asyncio.create_task(work, name=f"restore {address.address}")
+            self._restorations[address] = start_task(work, f"restore {address.address}")
             self._on_wait(True)
         return address in self._watches
 

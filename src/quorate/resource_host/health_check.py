@@ -10,11 +10,13 @@ import asyncio
 import contextlib
 import os
 from collections.abc import Callable
+from functools import partial
 from typing import Final, assert_never
 
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
 
@@ -50,8 +52,8 @@ class RepeatedCheck:
         if settings != self._settings:
             self._cancel()
             self._settings = settings
-            work = self._repeat(spec, processes, online_since_s + spec.health_check_start_ms / 1000)
-            self._task = asyncio.create_task(work, name=f"health check {spec.resource_id}")
+            work = partial(self._repeat, spec, processes, online_since_s + spec.health_check_start_ms / 1000)
+            self._task = start_supervised(f"health check {spec.resource_id}", work)
 
     def stop(self) -> None:
         """End the check and forget its result."""

@@ -16,6 +16,7 @@ import itertools
 from pathlib import Path
 from typing import Final, TypeVar
 
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.holdings import Answer, BadHoldingMessage, Holding, LineSplitter, Register, Release, encode
 
@@ -94,14 +95,14 @@ class HoldingsClient:
         if self._writer is not None:
             return self._writer
         if self._connecting is None:
-            self._connecting = asyncio.create_task(self._connect(), name="connection to the sentinel")
+            self._connecting = start_task(self._connect(), "connection to the sentinel", raises=OSError)
         return await _wait_for(self._connecting)
 
     async def _connect(self) -> asyncio.StreamWriter:
         assert self._path is not None
         reader, writer = await asyncio.open_unix_connection(self._path)
         self._writer = writer
-        self._reading = asyncio.create_task(self._read(reader, writer), name="answers of the sentinel")
+        self._reading = start_task(self._read(reader, writer), "answers of the sentinel")
         for resource_id, holding in self._held:
             writer.write(encode(Register(next(self._numbers), self._host, resource_id, holding)))
         return writer

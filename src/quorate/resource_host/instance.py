@@ -30,6 +30,7 @@ from quorate.resource_host.type_code import Allowance, call_type, readable
 from quorate.resource_host.type_end import TypeEnd
 from quorate.resource_host.type_notices import Notice, notices
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError, HoldRefused
 from quorate.sdk.replicated_type import Promotion, ReplicatedType
@@ -146,8 +147,8 @@ class Instance:
         """
         new_notices = tuple(notices(self._type, self.spec, spec))
         if new_notices:
-            self._notice_task = asyncio.create_task(
-                self._notify_type(self._notice_task, new_notices), name=f"tell {self.resource_id}"
+            self._notice_task = start_task(
+                self._notify_type(self._notice_task, new_notices), f"tell {self.resource_id}"
             )
         self.spec = spec
         self._calls.limit(spec.deadlock_timeout_ms)
@@ -310,7 +311,7 @@ class Instance:
                     "offline", self._pending(phases.Call.OFFLINE, self._go_offline, ReportedState.OFFLINE)
                 )
             case phases.CallTerminate():
-                self._ending = asyncio.create_task(self._terminate(), name=f"terminate {self.resource_id}")
+                self._ending = start_task(self._terminate(), f"terminate {self.resource_id}")
             case phases.CallPoll(poll):
                 self._calls.spawn(poll.value, self._poll(poll))
             case _ as unreachable:

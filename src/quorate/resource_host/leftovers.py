@@ -14,6 +14,7 @@ from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.start_notes import StartNote, StartNotes
 from quorate.resource_host.type_code import readable
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire import host_channel as channel
 from quorate.wire.holdings import OtherHolding
@@ -62,7 +63,7 @@ class Leftovers:
     def stop_after_crash(self, note: StartNote) -> asyncio.Task[None]:
         """Begin to stop a resource that a dead host has left. The task ends when the resource has stopped."""
         self._show(note, channel.ReportedState.STOPPING, "ending: its resource host has ended")
-        return asyncio.create_task(self._stop_at_last(note), name=f"stop {note.spec.resource_id}")
+        return start_task(self._stop_at_last(note), f"stop {note.spec.resource_id}")
 
     async def _stop_at_last(self, note: StartNote) -> None:
         while True:

@@ -28,6 +28,7 @@ from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.program_socket import ProgramSocket
 from quorate.resource_host.sandbox_place import parent_of_sandboxes
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import (
     CallEnd,
     CannotLimit,
@@ -299,7 +300,7 @@ class HostedProcesses(Processes):
         await asyncio.gather(*(running.kill() for running in list(self._running)))
 
     def _release(self, registration: _Registration) -> None:
-        release = asyncio.ensure_future(registration.release())
+        release = start_task(registration.release(), "release")
         self._releases.add(release)
         release.add_done_callback(self._releases.discard)
 

@@ -7,13 +7,14 @@ before it sends a body.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from typing import Final
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 import h11
 
 from quorate.model.problems import error
+from quorate.runtime.tasks import start_task
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, refusal
 
 READ_LIMIT_S: Final = 10.0
@@ -24,7 +25,7 @@ BODY_LIMIT_BYTES: Final = 32_768
 async def serve_request(
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
-    answer: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
+    answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]],
     *,
     from_root: bool,
 ) -> None:
@@ -45,8 +46,8 @@ async def serve_request(
         _send(http, writer, refusal(413, error("program_request_too_large", limit=BODY_LIMIT_BYTES)))
         return
     # A program that waits for an answer may give up. Without this check, its connection would stay open.
-    answering = asyncio.ensure_future(answer(request))
-    closing = asyncio.ensure_future(reader.read(1))
+    answering = start_task(answer(request), "answer", raises=Exception)
+    closing = start_task(reader.read(1), "end of the connection", raises=OSError)
     try:
         await asyncio.wait({answering, closing}, return_when=asyncio.FIRST_COMPLETED)
         if answering.done():

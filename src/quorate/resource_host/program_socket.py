@@ -12,10 +12,11 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Final
 
+from quorate.runtime.tasks import start_task
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
 MAX_CONNECTIONS: Final = 16
@@ -36,7 +37,9 @@ _CREDENTIALS: Final = struct.Struct("3i")
 class ProgramSocket:
     """The socket through which the programs of one resource reach the cluster. `answer` answers a request."""
 
-    def __init__(self, path: Path, answer: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
+    def __init__(
+        self, path: Path, answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]]
+    ) -> None:
         self._path = path
         self._answer = answer
         self._listener: socket.socket | None = None
@@ -103,7 +106,7 @@ class ProgramSocket:
             self._next_s = now_s + RETRY_S
         else:
             self._next_s = max(self._next_s, now_s - BURST_S) + 1 / REQUESTS_PER_S
-            task = asyncio.create_task(self._serve(connection), name=f"request at {self._path.name}")
+            task = start_task(self._serve(connection), f"request at {self._path.name}")
             self._connections.add(task)
             task.add_done_callback(self._forget)
         self._accept_again()

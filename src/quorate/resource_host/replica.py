@@ -17,6 +17,8 @@ from quorate.files.paths import write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.resource_host.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
+from quorate.runtime.tasks import start_supervised, start_task
+from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicatedType
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
@@ -70,6 +72,7 @@ class HostedReplica:
             self._remembered = decode(file.read_bytes(), Remembered, str(file))
         self._step: ReplicaStep | None = None
         self._changed = asyncio.Event()
+        self._one_write = asyncio.Lock()
         self._setting: tuple[tuple[str, ...], int] = ((), 0)
         self._order = 0
         """The number of the last order that has changed `_setting`."""
@@ -81,7 +84,7 @@ class HostedReplica:
         self._troubled_reports = 0
         """How many reports in a row have found a problem."""
         self._is_not_followed = False
-        self._task = asyncio.create_task(self._run(), name=f"replica {resource_id}")
+        self._task = start_supervised(f"replica {resource_id}", self._run)
 
     def take(self, step: ReplicaStep) -> None:
         """Carry out this step instead of all former ones."""
@@ -90,9 +93,9 @@ class HostedReplica:
 
     async def promote(self, promotion: Promotion, number: int, online: Callable[[], Awaitable[None]]) -> None:
         """Begin as primary under the assignment `number`. `online` is the function of the resource type."""
-        self._remember(replace(self._remembered, number=number))
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
         self._failures, self._problem = 0, ""
+        await self._remember(number=number)
         try:
             await online()
         except MembersDoNotFollow:
@@ -164,37 +167,44 @@ class HostedReplica:
             case "create":
                 await self._type.create()
                 position = await self._type.position()
-                self._remember(replace(self._remembered, complete=True, data=position.data if position else ""))
+                await self._remember(complete=True, data=position.data if position else "")
             case "seal":
                 self.runs, self._follows = True, False
                 await self._type.seal()
-                self._remember(replace(self._remembered, number=step.number))
+                await self._remember(number=step.number)
             case "follow":
-                self._remember(replace(self._remembered, number=step.number))
+                await self._remember(number=step.number)
                 self.runs = self._follows = True
                 await self._type.stand_by(primary)
             case "rebuild":
-                self._remember(Remembered(number=step.number, complete=False))
+                await self._remember(number=step.number, complete=False, data="")
                 self.runs = self._follows = True
                 await self._type.rebuild(primary)
                 position = await self._type.position()
-                self._remember(Remembered(number=step.number, complete=True, data=position.data if position else ""))
+                await self._remember(number=step.number, complete=True, data=position.data if position else "")
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
                 self._setting, self._since = (step.members, step.copies), in_force.order
                 self._order = step.order
 
-    def _remember(self, remembered: Remembered) -> None:
-        """Write to the disk what this node must know after a restart. Raises OSError."""
-        if remembered == self._remembered:
-            return
+    async def _remember(self, **changes: object) -> None:
+        """Change what is remembered, first on the disk. Changes keep their order, also if their caller is cancelled."""
+
+        async def change() -> None:
+            async with self._one_write:
+                if (remembered := replace(self._remembered, **changes)) != self._remembered:
+                    await in_thread(self._write, remembered)
+                    self._remembered = remembered
+
+        await asyncio.shield(start_task(change(), f"note of replica {self._resource_id}", raises=OSError))
+
+    def _write(self, remembered: Remembered) -> None:
         self._file.parent.mkdir(parents=True, exist_ok=True)
         folder = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             write_file(folder, self._file.name, encode(remembered))
         finally:
             os.close(folder)
-        self._remembered = remembered
 
     async def _report(self) -> None:
         """Report what the replica has, unless a new step waits. Each question to the type takes time."""
@@ -216,8 +226,10 @@ class HostedReplica:
             self._host.replica_failed("position", problem)
             position, fits, followers, trouble = None, True, {}, readable(problem)
         self._troubled_reports = self._troubled_reports + 1 if trouble else 0
-        if position is not None and self._remembered.complete:
-            self._remember(replace(self._remembered, data=position.data))
+        if position is not None and self._remembered.complete and position.data != self._remembered.data:
+            await self._remember(data=position.data)
+            if self._changed.is_set():
+                return
         self._last_report = ReplicaReport(
             resource_id=self._resource_id,
             number=self._remembered.number,

@@ -56,6 +56,7 @@ from quorate.resource_host.units import HostedUnits
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import LogLevel
@@ -291,7 +292,7 @@ class Runner:
         async def answer() -> None:
             self._answer(connection, command.resource_id, await self._leftovers.search(command))
 
-        self._before_commands(command.resource_id, asyncio.create_task(answer(), name=f"search {command.resource_id}"))
+        self._before_commands(command.resource_id, start_task(answer(), f"search {command.resource_id}"))
 
     def _before_commands(self, resource_id: str, task: asyncio.Task[None]) -> None:
         """Let all further commands for a resource wait for the end of a task."""
@@ -417,7 +418,7 @@ class Runner:
             except (Exception, SystemExit) as problem:  # noqa: BLE001 - a type may raise anything
                 self._refuse(command, channel.RefusalCode.OPEN_FAILED, readable(problem))
                 return
-            opening = asyncio.create_task(self._finish_open(instance, former), name=f"open {command.resource_id}")
+            opening = start_task(self._finish_open(instance, former), f"open {command.resource_id}")
             self._opening[command.resource_id] = opening
 
     def _can_replace(self, former: Instance, command: channel.Open) -> bool:
@@ -466,7 +467,7 @@ class Runner:
                 self._spawn(instance.end_standby())
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
+        task = start_task(work, "command")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 

@@ -15,6 +15,7 @@ from quorate.model.resources.resource_type import NEVER_MS
 from quorate.resource_host.calls import CallTable
 from quorate.resource_host.context import LOG_TEXT_LIMIT
 from quorate.resource_host.type_code import call_type, readable
+from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed
 
 NEVER_S: Final = 10.0 * 365 * 24 * 3600
@@ -59,8 +60,8 @@ class TypeCalls:
         """Make calls in a task of their own, which `interrupt` can cancel."""
         _ = self._start(name, work)
 
-    def _start(self, name: str, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
-        task = asyncio.create_task(work, name=f"{name} {self._resource_id}")
+    def _start(self, name: str, work: Coroutine[Any, Any, Result], *raises: type[Exception]) -> asyncio.Task[Result]:
+        task = start_task(work, f"{name} {self._resource_id}", raises=raises)
         self._running.add(task)
         task.add_done_callback(self._running.discard)
         return task
@@ -72,7 +73,7 @@ class TypeCalls:
             async with self.alone(name, pending=True):
                 return await call_type(call)
 
-        task = self._start(name, work())
+        task = self._start(name, work(), Exception)
         await asyncio.wait({task})
         if task.cancelled():
             raise ResourceFailed(f"{name} was interrupted")

@@ -27,6 +27,7 @@ from quorate.model.resources.unit_forms import UnitForm
 from quorate.resource_host.holdings import HoldingsClient
 from quorate.resource_host.unit_stop import stop_completely
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.holdings import UnitHolding
@@ -101,7 +102,7 @@ class HostedUnits(Units):
                 f"the program of {unit} has left the control group of the unit, probably through su; "
                 "set User= in the unit instead"
             )
-        self._watches[unit] = asyncio.create_task(self._watch(unit, status, on_end), name=f"watch {unit}")
+        self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
 
     @override
     async def stop(self, unit: str) -> None:

@@ -80,7 +80,7 @@ class WatchdogThread:
         self.idle_sleep_s = IDLE_SLEEP_S
         self._stops = False
         self._woken = threading.Event()
-        self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)
+        self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)  # noqa: TID251 - a guard
 
     def start(self) -> None:
         """Start the watchdog thread."""

@@ -8,7 +8,6 @@ of the program, so no quick health checks are needed.
 
 from __future__ import annotations
 
-import asyncio
 import shlex
 import signal
 from collections.abc import Coroutine
@@ -25,6 +24,7 @@ from quorate.resources.program_checks import check_program
 from quorate.resources.program_limits import limit_properties
 from quorate.resources.stray_process import find_stray
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import first_of
 from quorate.sdk.facilities import CannotLimit, CannotStart, Program, ProgramEnd, RunningProgram
 from quorate.sdk.files import SmallFile
 from quorate.sdk.outside_process import OutsideProcess
@@ -279,14 +279,7 @@ class GenericApplication(ResourceType):
 
     async def _wait_while_running(self, program: RunningProgram, work: Coroutine[object, object, None]) -> None:
         """Wait for `work`, or for the end of the program if that comes first."""
-        waiting, end = asyncio.ensure_future(work), asyncio.ensure_future(program.wait())
-        try:
-            await asyncio.wait({waiting, end}, return_when=asyncio.FIRST_COMPLETED)
-            if waiting.done():
-                waiting.result()
-        finally:
-            waiting.cancel()
-            end.cancel()
+        await first_of(work, program.wait())
 
     @override
     async def terminate(self) -> None:

@@ -20,6 +20,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, NoInterface, ServiceAddress
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
@@ -173,9 +174,8 @@ class IpAddress(ResourceType):
         settings = self.read_settings(Settings)
         begun = self._early_probe is not None and not self._early_probe.done()
         if self._address is None and not begun and settings.probe_limit_ms:
-            self._early_probe = asyncio.create_task(
-                self._probe(self._find_interface(settings), settings.probe_limit_ms)
-            )
+            probe = self._probe(self._find_interface(settings), settings.probe_limit_ms)
+            self._early_probe = start_task(probe, "early probe", raises=FacilityError)
 
     @override
     async def probe(self) -> str:
@@ -212,7 +212,7 @@ class IpAddress(ResourceType):
         await self.context.addresses.add(address, self._lost, settings.interface_wait_ms)
         self.context.addresses.announce(address)
         if self._unverified:
-            self._verification = asyncio.create_task(self._verify(address, settings.probe_limit_ms))
+            self._verification = start_task(self._verify(address, settings.probe_limit_ms), "second probe")
 
     @override
     async def offline(self) -> None:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any, Final, TypeVar
 
+from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context
 
 PROGRESS_INTERVAL_S: Final = 5.0
@@ -16,7 +17,7 @@ T = TypeVar("T")
 
 async def wait_with_progress(context: Context, detail: str, step: Coroutine[Any, Any, T]) -> T:
     """Return the result of a step. Report `detail` now and then, so that the pending timeout does not end the step."""
-    task = asyncio.ensure_future(step)
+    task = start_task(step, "long step", raises=Exception)
     try:
         while not (await asyncio.wait({task}, timeout=PROGRESS_INTERVAL_S))[0]:
             context.report_progress(detail)

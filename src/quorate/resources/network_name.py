@@ -22,6 +22,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
@@ -212,7 +213,7 @@ class NetworkName(ResourceType):
         former = self._published if self._published is not None and self._published.name != settings.name else None
         await self.terminate()
         self._published = settings
-        self._updates = asyncio.create_task(self._keep_updated(settings, former))
+        self._updates = start_supervised("DNS updates", lambda: self._keep_updated(settings, former))
 
     async def _delete(self, settings: Settings) -> None:
         every = (settings.address, *settings.other_addresses)

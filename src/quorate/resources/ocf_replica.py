@@ -38,6 +38,7 @@ from quorate.resources.ocf_agent import (
 from quorate.resources.ocf_metadata import AgentUnusable
 from quorate.resources.ocf_notices import Copies, copy_variables, read_copies
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
@@ -106,7 +107,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         await self._end_watch()
         await self._start_standby()
         self._primary = primary
-        self._watch = asyncio.create_task(self._keep_watch(), name=f"watch {self.context.resource_id}")
+        self._watch = start_supervised(f"watch {self.context.resource_id}", self._keep_watch)
 
     @override
     async def rebuild(self, primary: Replica) -> None:
@@ -125,7 +126,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         await self._start_standby()
         self._copies, self._primary = Copies(), None
         await self._check_standby()
-        self._watch = asyncio.create_task(self._keep_watch(), name=f"watch {self.context.resource_id}")
+        self._watch = start_supervised(f"watch {self.context.resource_id}", self._keep_watch)
 
     @override
     async def fits(self) -> bool:

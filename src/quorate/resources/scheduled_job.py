@@ -27,6 +27,7 @@ from quorate.resources.job_schedule import NextRun, closed_until_s, next_run, re
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType
 from quorate.sdk.stored_values import NotStored
@@ -157,7 +158,7 @@ class ScheduledJob(ResourceType):
         if problem := schedule_problem(settings.schedule, settings.time_zone):
             raise CannotComeOnlineAnywhere(problem)
         self._stopping = False
-        self._plan = asyncio.create_task(self._follow_schedule(settings))
+        self._plan = start_task(self._follow_schedule(settings), "schedule")  # `is_alive` notices its end
 
     @override
     async def offline(self) -> None:

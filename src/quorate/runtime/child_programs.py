@@ -9,7 +9,7 @@ import contextlib
 import os
 import select
 import signal
-import subprocess  # noqa: TID251 - this module is the one way
+import subprocess
 import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
@@ -202,7 +202,7 @@ async def start_owned(
     import asyncio
 
     streams = subprocess.PIPE if line_bytes else output
-    return await asyncio.create_subprocess_exec(  # noqa: TID251 - this module is the one way
+    return await asyncio.create_subprocess_exec(
         "setpriv", "--pdeathsig", "KILL", "--", *words,
         stdin=subprocess.PIPE if line_bytes else subprocess.DEVNULL, stdout=streams, stderr=streams,
         pass_fds=descriptors, limit=line_bytes or 1, start_new_session=line_bytes > 0,

@@ -34,7 +34,7 @@ class DiskWork:
         """
         if self._busy is not None and not self._busy.done():
             raise DiskNotResponding(f"{self._name} does not answer")
-        self._busy = done = start_thread(work, daemon=True)
+        self._busy = done = start_thread(work, self._name, daemon=True)
         try:
             return await asyncio.wait_for(asyncio.shield(done), self._limit_s)
         except TimeoutError as late:

@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Final
 
-import httpx2  # noqa: TID251 - this module is the one way
+import httpx2
 
 from quorate.runtime.clock import boot_time_s
 

@@ -62,6 +62,7 @@ async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwar
             await pool.take_place(places)
         context = copy_context()
         context.run(_abandoned.set, abandoned)
+        context.run(_pool.set, None)  # a pool belongs to one event loop, and the work may run its own
         done = start_thread(partial(context.run, work, *arguments, **named))
         taken = places.pop_all()
     done.add_done_callback(lambda _: taken.close())
@@ -77,7 +78,7 @@ def stop_if_abandoned() -> None:
         raise Abandoned
 
 
-def start_thread(work: Callable[[], T], *, daemon: bool = False) -> asyncio.Future[T]:
+def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
     """Run `work` in a new thread, outside all pools. A process that ends does not wait for a `daemon`."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()
@@ -91,5 +92,5 @@ def start_thread(work: Callable[[], T], *, daemon: bool = False) -> asyncio.Futu
         with contextlib.suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(settle)
 
-    threading.Thread(target=carry_out, daemon=daemon).start()
+    threading.Thread(target=carry_out, name=name, daemon=daemon).start()
     return done

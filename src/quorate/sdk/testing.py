@@ -22,6 +22,7 @@ from typing import Final, NoReturn, TypeVar
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_manifest, complete_properties, secret_values
+from quorate.runtime.tasks import start_task
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import Failure, ResourceFailed, ResourceType
 
@@ -285,7 +286,7 @@ async def _survives_interruption(kind: type[ResourceType], properties: Mapping[s
     context = MemoryContext(complete_properties(kind.manifest, properties), World(stalls=True))
     instance = kind(context)
     await instance.open()
-    online = asyncio.create_task(instance.online())
+    online = start_task(instance.online(), "online", raises=Exception)
     while not _holds_something(context.current_world()) and not online.done():  # noqa: ASYNC110 - one turn at a time
         await asyncio.sleep(0)
     online.cancel()

@@ -13,6 +13,7 @@ from typing import Final
 from urllib.parse import quote
 
 from quorate.model.base import replace
+from quorate.runtime.tasks import start_task
 from quorate.schema.events import DatabaseChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.web.budgets import Budgets
@@ -59,7 +60,7 @@ class ClusterNow:
         """Return the status. `me` says how new the data of the service are. Raises NotDone."""
         if self._status is not None and self._can_update(position_of(me)):
             if self._updating is None or self._updating.done():
-                self._updating = asyncio.create_task(self._update(session, self._status))
+                self._updating = start_task(self._update(session, self._status), "status", raises=NotDone)
             # If a group was deleted, or the session has ended, the whole status shows that.
             with contextlib.suppress(NotDone):
                 await asyncio.shield(self._updating)

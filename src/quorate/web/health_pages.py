@@ -9,6 +9,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.problems import Problem, error
+from quorate.runtime.tasks import start_task
 from quorate.schema.alerts import AlertList, AlertReceiverList
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse
@@ -78,7 +79,7 @@ class HealthPages:
             outcome = "failed" if problems else "done"
             return ChangeResponse(id="", name=receiver, changed=False, outcome=outcome, problems=problems)
 
-        sending = asyncio.create_task(send())
+        sending = start_task(send(), "test message")
         result = Result(f"Send a test message to {receiver}", "pending", failure="this has failed")
         self._results.follow(session, result, sending)
         await asyncio.wait({sending}, timeout=TEST_WAIT_S)

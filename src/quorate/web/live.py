@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Final
 
 from quorate.output.frame import LATE_S
+from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import DatabaseChange
 from quorate.schema.objects import WhoAmI
 from quorate.web.service import NotDone, Service
@@ -49,9 +50,9 @@ class Live:
         """
         self._sessions[session] += 1
         if self._reader is None or self._reader.done():
-            self._reader = asyncio.create_task(self._read(note))
+            self._reader = start_supervised("changes", lambda: self._read(note))
         if self._watcher is None or self._watcher.done():
-            self._watcher = asyncio.create_task(self._watch_age())
+            self._watcher = start_supervised("age of the data", self._watch_age)
         try:
             yield b"retry: 1000\n\n"
             while self._sessions[session]:  # otherwise, the service does not know the session any more
@@ -59,8 +60,7 @@ class Live:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(ALIVE_S):
                         await change.wait()
-                is_silent = not self._is_connected or self._reader.done()  # an unexpected error has ended the reader
-                word = b"silent" if is_silent else b"changed" if change.is_set() else b"alive"
+                word = b"silent" if not self._is_connected else b"changed" if change.is_set() else b"alive"
                 yield b"event: %s\ndata: \n\n" % word
         finally:
             self._sessions.subtract([session])
@@ -120,4 +120,7 @@ class Live:
                 if problem.status == 403:  # the session has ended, so its pages get no changes any more
                     del self._sessions[session]
                     continue
+            except Exception:
+                self._is_connected = False  # until this task has started again
+                raise
             await asyncio.sleep(PAUSE_S)

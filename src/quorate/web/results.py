@@ -13,6 +13,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem
+from quorate.runtime.tasks import start_task
 from quorate.schema.changes import ChangeResponse
 from quorate.web.service import NotDone
 
@@ -64,7 +65,7 @@ class Results:
                     self.note(session, replace(result, outcome=made.outcome, problems=made.problems))
                     self._changed()
 
-        task = asyncio.create_task(wait())
+        task = start_task(wait(), "result")
         self._followed.add(task)
         task.add_done_callback(self._followed.discard)
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, TypeVar, cast
 
 from quorate.model.base import MutableState, Value
+from quorate.runtime.tasks import start_task
 from quorate.schema.objects import WhoAmI
 from quorate.web.budgets import Budgets, Key
 from quorate.web.service import NotDone, Service
@@ -99,7 +100,8 @@ class Views:
             self._renewed()
 
     def _ask(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _Kept:
-        answer: asyncio.Task[Value] = asyncio.create_task(self._service.read(session, path, kind, **query))
+        reading = self._service.read(session, path, kind, **query)
+        answer: asyncio.Task[Value] = start_task(reading, "view", raises=NotDone)
         kept, began_s, key = _Kept(position_of(me), answer), _now_s(), _key(path, query)
 
         def note_end(_: asyncio.Task[Value]) -> None:

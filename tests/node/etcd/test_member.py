@@ -17,6 +17,7 @@ from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Position
+from quorate.node.config.identity import write_file
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember, archive_folder, member_name
 from quorate.runtime.overriding import override
@@ -97,8 +98,7 @@ async def test_lost_data_folder_is_reported_and_no_new_database_is_started(
     keeper: Keeper, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A single voting node looks like the first node of a new cluster. A new database would lose all data."""
-    keeper.keeper.cluster_formed()
-    keeper.keeper.cluster_formed()
+    write_file(keeper.keeper._file_paths.cluster_formed, b"test")
     assert not keeper.start(spec(1))
     assert keeper.started == []
     assert "restore" in logged(capsys)[0]

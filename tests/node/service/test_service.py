@@ -44,14 +44,12 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
     for path in logs:
         path.touch()
         os.truncate(path, MAX_LOG_BYTES + 1)
-    coroutines = service._background.coroutines()
-    log_size = asyncio.create_task(coroutines.pop("log size"))
-    for other in coroutines.values():
-        other.close()
-    async with asyncio.timeout(LIMIT_S):
+    async with asyncio.timeout(LIMIT_S), asyncio.TaskGroup() as tasks:
+        service._run_loop.start(tasks, service._hosts, service._background.checkpoints)
+        service._background.start()
         while any(path.stat().st_size for path in logs):  # noqa: ASYNC110 - a file reports no changes
             await asyncio.sleep(0.01)
-    log_size.cancel()
+        service._run_loop.cancel()
     await service.context.etcd_client.aclose()
 
 

@@ -29,6 +29,7 @@ from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, OpenSandbox, Rea
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.model.base import LocalValue
 from quorate.model.secret_mask import CUT
+from quorate.runtime.tasks import start_task
 
 Registration = Callable[[int, int], Awaitable[None]]
 """Registers the first process of a sandbox with the sentinel before a program starts there.
@@ -110,7 +111,7 @@ class ContainedProcess:
         self._program_end = end
         self._output = output
         self._stopping = False
-        self._finishing = asyncio.ensure_future(self._finish())
+        self._finishing = start_task(self._finish(), "end of a program")
 
     @property
     def running(self) -> bool:
@@ -202,7 +203,7 @@ class Launcher:
         """Make a spare sandbox, because a program of this resource may start soon. Its start then takes less time."""
         if resource in self._spares or len(self._spares) >= SPARES_MOST:
             return
-        spare = self._spares[resource] = asyncio.create_task(self._open(), name=f"spare sandbox for {resource}")
+        spare = self._spares[resource] = start_task(self._open(), f"spare sandbox for {resource}", raises=Exception)
 
         def end_unused() -> None:
             if self._spares.get(resource) is spare:

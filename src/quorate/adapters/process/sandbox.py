@@ -19,6 +19,7 @@ from quorate.adapters.process.pipes import Lines, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.process_helper import Helper, ends_soon
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSignals, StartProgram
+from quorate.runtime.tasks import start_task
 
 ALL_PROCESSES: Final = -1
 """The target of a signal for every process of a sandbox except its first process (kill(2))."""
@@ -73,7 +74,7 @@ class Sandbox:
         has killed the program, and None if the program ended with the whole sandbox.
         """
         # The program may already run when the caller gives up, so the start goes on, and the program is killed then.
-        starting = asyncio.ensure_future(self._start(program, output))
+        starting = start_task(self._start(program, output), "start of a program", raises=Exception)
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
@@ -186,7 +187,7 @@ S = TypeVar("S", bound=Sandbox)
 async def open_sandbox(helper: Helper, request: OpenSandbox, make: Callable[[Helper, int, int, int], S]) -> S:
     """Make the first process of a new sandbox. `make` is the class of the sandbox. Raises LaunchFailed."""
     # The first process may exist when the caller gives up. So the start goes on, and then the process is killed.
-    opening = asyncio.ensure_future(_open(helper, request, make))
+    opening = start_task(_open(helper, request, make), "new sandbox", raises=Exception)
     try:
         return await asyncio.shield(opening)
     except asyncio.CancelledError:

@@ -208,7 +208,7 @@ class BlockDevice:
 
     def _mount(self, key: ClaimKey) -> tuple[ClaimKey, str]:
         """Mount the file system, and raise the beat meanwhile. Return the last key, and the folder."""
-        with concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="quorum-mount") as pool:
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:  # noqa: TID251 - this is the thread of the storage
             mounting = pool.submit(self.medium.attach)
             while not concurrent.futures.wait([mounting], self._renewal_s).done:
                 self.renewal(key)

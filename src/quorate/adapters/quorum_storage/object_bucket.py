@@ -16,7 +16,6 @@ import asyncio
 import contextlib
 import re
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from urllib.parse import urlsplit
 
@@ -25,6 +24,7 @@ from quorate.adapters.quorum_storage.witness_credentials import Credentials
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES
+from quorate.runtime.threads import Pool, belonging_to, in_thread
 
 if TYPE_CHECKING:
     from obstore import UpdateVersion
@@ -79,7 +79,7 @@ class Bucket:
         self._credentials = credentials
         self._limit_s = limit_s
         self._opened: Opened | None = None
-        self._pool = ThreadPoolExecutor(max_requests, thread_name_prefix="light-witness")
+        self._pool = Pool(max_requests)
 
     def key(self, name: str) -> str:
         """Return the whole name of an object in the bucket."""
@@ -110,7 +110,8 @@ class Bucket:
         """
         try:
             async with asyncio.timeout(self._limit_s):
-                return await asyncio.get_running_loop().run_in_executor(self._pool, self._ask, request)
+                with belonging_to(self._pool):
+                    return await in_thread(self._ask, request)
         except TimeoutError as problem:
             raise BucketLost(f"{self._bucket_text} has not answered for {self._limit_s:g} s") from problem
 

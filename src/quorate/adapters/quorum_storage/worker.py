@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor  # noqa: TID251 - work on a storage keeps its order
 from typing import TypeVar
 
 from quorate.ports.quorum_storage import ClaimRefused, StorageLost

@@ -8,6 +8,8 @@ votes must work without the old member.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
 from quorate.control.execution.lookup import duplicate_nodes, find_node, require
 from quorate.control.execution.wait import Condition, Outcome
@@ -98,6 +100,12 @@ def failing_problem(name: str, fact: MemberFact) -> Problem:
             return error("store_member_fails", where=where, node=name, why=why)
 
 
+def task_problem(name: str, failed_tasks: Mapping[str, str]) -> Problem:
+    """Return the problem of a node whose background tasks have failed. The values are the classes of the errors."""
+    tasks = ", ".join(f"{task} ({kind})" for task, kind in failed_tasks.items())
+    return warning("tasks_failed", where=f"node.{name}", node=name, tasks=tasks)
+
+
 def member_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each member of the database that fails, is being created again, or has a bad disk."""
     found = []
@@ -112,6 +120,8 @@ def member_problems(view: ClusterView) -> list[Problem]:
             found.append(error("store_members_disagree", where=where, node=name, difference=fact.data_difference))
         elif fact is not None and fact.slow_ms:
             found.append(warning("store_disk_slow", where=where, node=name, ms=fact.slow_ms))
+        if fact is not None and fact.failed_tasks:
+            found.append(task_problem(name, fact.failed_tasks))
         for disk in fact.full_disks if fact is not None else ():
             what, option = ("inodes", "-i") if disk.of_inodes else ("space", "-h")
             if disk.resource:

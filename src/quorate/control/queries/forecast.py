@@ -24,7 +24,7 @@ from quorate.model.fault_domains import KINDS
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 from quorate.model.resources.workload import Reason
-from quorate.runtime.threads import in_thread
+from quorate.runtime.threads import in_thread, stop_if_abandoned
 from quorate.schema.objects import AsOf, ReasonView
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 
@@ -125,11 +125,11 @@ async def forecast(context: Context) -> Forecast:
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
 
     def work() -> tuple[LossView, ...]:
-        usual = usual_course(present, decision_time)
-        return tuple(
-            _loss_view(present, seen, kind, name, loss_of(present, lost, decision_time, usual))
-            for kind, name, lost in _losses(present)
-        )
+        usual, losses = usual_course(present, decision_time), []
+        for kind, name, lost in _losses(present):
+            stop_if_abandoned()
+            losses.append(_loss_view(present, seen, kind, name, loss_of(present, lost, decision_time, usual)))
+        return tuple(losses)
 
     return Forecast(as_of=seen, losses=await in_thread(work))
 

@@ -32,6 +32,7 @@ from quorate.resource_host.address_table import PROLONG_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.own_types import load_from
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
@@ -156,7 +157,7 @@ class Trial:
         """The resource starts again if everything was killed during its start."""
         for part in INTERRUPTIONS:
             interrupted = await self._new()
-            starting = asyncio.create_task(interrupted.online())
+            starting = start_task(interrupted.online(), "online", raises=Exception)
             await asyncio.sleep(part * self._start_s)
             await self._kill_all()
             starting.cancel()
@@ -349,7 +350,7 @@ async def run_trial(
     """Check every rule, and pass the results to `answer`. Without a successful start, nothing else can be checked."""
     launcher = Launcher()
     trial = Trial(kind, properties, launcher)
-    refreshing = asyncio.create_task(trial.refresh_addresses())
+    refreshing = start_task(trial.refresh_addresses(), "addresses")
     advice = (trial.notices_freeze, trial.needs_its_proof)
     rules = (
         *(trial.starts, trial.repeats, trial.notices_end, trial.notices_freeze, trial.survives_interruption),

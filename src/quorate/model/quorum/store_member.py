@@ -48,3 +48,5 @@ class MemberFact(Value, frozen=True, kw_only=True):
     """How long the disk takes to make a write durable, if that is too long. 0 means that the disk is fast enough."""
     full_disks: tuple[FullDisk, ...] = ()
     """The nearly full disks of the node. A node without a member reports them, too."""
+    failed_tasks: dict[str, str] = {}
+    """The background tasks of the node's service that have failed lately, each with the class of its error."""

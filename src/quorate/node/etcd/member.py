@@ -30,6 +30,7 @@ from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import EndProcess, RunProcess
 
 STEP_PAUSE_S = 0.2
@@ -172,11 +173,6 @@ class LocalMember:
         self._start(own, initial, new=not self.data_dir.exists())
         return True
 
-    def cluster_formed(self) -> None:
-        """Note that the database has content. A missing data folder is a loss of data from now on."""
-        if not self._file_paths.cluster_formed.exists():
-            write_file(self._file_paths.cluster_formed, self._identity.cluster_id.encode())
-
     def _peer(self, spec: NodeSpec) -> str:
         return f"{spec.fabric_address}:{spec.peer_port}"
 
@@ -221,7 +217,7 @@ class LocalMember:
         mine = next((m for m in members if url in m.peerURLs), None)
         self._missed = self._missed + 1 if mine is None else 0
         if mine is None and self.data_dir.exists():
-            return self._archive_folder() if self._missed >= MAX_MISSED else ""
+            return await self._archive_folder() if self._missed >= MAX_MISSED else ""
         if mine is None and not spec.vote_pending:
             await self._withdraw_rebuild_request()
         if not self._may_vote(members):
@@ -232,7 +228,7 @@ class LocalMember:
                 return f"the cluster has {voters} voters, which is enough; this node needs no database member"
             if any(m.isLearner for m in members):
                 return "another database member must get its vote first"  # etcd allows only one learner
-            write_file(self._never_voted, b"")
+            await in_thread(write_file, self._never_voted, b"")
             added = await self._etcd_client.add_member([url], learner=True)
             log.info("database member", detail="the database member was added as a learner")
             self._start(spec, self._initial(spec, added.members), new=False)
@@ -245,7 +241,7 @@ class LocalMember:
             if not spec.vote_pending:
                 await self._record(known, replace(spec, vote_pending=True))
                 return ""
-            self._never_voted.unlink(missing_ok=True)
+            await in_thread(self._never_voted.unlink, missing_ok=True)
             await self._etcd_client.promote_member(mine.id)
             log.info("database member", detail="the database member has all data now, and votes")
             return ""
@@ -263,7 +259,7 @@ class LocalMember:
             renewed = replace(known.record, rebuild="")
             await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(renewed))])
 
-    def _archive_folder(self) -> str:
+    async def _archive_folder(self) -> str:
         """Archive the folder of a member that was removed from etcd. The folder is never used again (design §3)."""
         if "etcd" in self._context.processes or not self._ended:
             # Without this order, the sentinel would start even an ended member again, with a new folder.
@@ -271,7 +267,7 @@ class LocalMember:
             self._ended = True
             return "this node's database member was removed from the cluster, so its process is ended"
         self._ended = False
-        message = archive_folder(self.data_dir, self._never_voted)
+        message = await in_thread(archive_folder, self.data_dir, self._never_voted)
         self._on_archived()
         return message
 

@@ -94,7 +94,7 @@ class MemberAge:
         """Return True if the member may start with the data on its disk, as far as the other voters know."""
         blocked_reason = load_blocked_reason(self._blocked_file)
         if blocked_reason is not None:
-            self._block_member(blocked_reason)
+            await self._block_member(blocked_reason)
             return False
         try:
             self._own = await in_thread(read_log_end, self._data_dir)
@@ -105,7 +105,7 @@ class MemberAge:
             return True  # a new member has nothing to lose; a sole voter has nobody to ask
         lost_entries = lacks_own_entries(self._own, self._seen.get(self._node), self._node)
         if lost_entries is not None:
-            self._block_member(lost_entries)
+            await self._block_member(lost_entries)
             return False
         self._context.send_to_sentinel(MemberProgress(self._own, in_use=False, led=False))
         began_s, logged = boot_time_s(), False
@@ -114,7 +114,7 @@ class MemberAge:
             heard = report.heard if report is not None else ()
             match may_start(self._own, heard, self._seen, self._other_voters(), boot_time_s() - began_s):
                 case OlderLog() | LogAhead() as found:
-                    self._block_member(found)
+                    await self._block_member(found)
                     return False
                 case StartLater(older=running, refused_by=refused_by):
                     if not logged and refused_by:
@@ -171,7 +171,7 @@ class MemberAge:
             return
         self._compared = True
         if ahead or former:
-            self._block_member(LogAhead(()) if ahead else OlderLog(()))
+            await self._block_member(LogAhead(()) if ahead else OlderLog(()))
 
     def looked(self, member: int, last_entry: int, *, led: bool) -> None:
         """Note the log position of the running member, and if the member has a leader.
@@ -257,18 +257,18 @@ class MemberAge:
         if self._last_progress is not None:
             older = has_to_stop(self._own, report.heard, self._voters(), led=self._led)
             if older is not None:
-                self._block_member(older)
+                await self._block_member(older)
         if self.stopped is None and not self._compared and works_without(report.heard, self._voters()):
             await self._compare()
         if self.stopped is not None:
             self._context.send_to_sentinel(EndProcess("etcd"))
 
-    def differs(self, what: str) -> None:
+    async def differs(self, what: str) -> None:
         """Stop the running member, because its data differ from the data on which a majority of members agrees."""
-        self._block_member(DifferentData(what))
+        await self._block_member(DifferentData(what))
         self._context.send_to_sentinel(EndProcess("etcd"))
 
-    def _block_member(self, found: OlderLog | LogAhead | DifferentData) -> None:
+    async def _block_member(self, found: OlderLog | LogAhead | DifferentData) -> None:
         """Keep this node's member from running.
 
         The reason is stored on the disk. Only an older disk is not stored as a reason, because the next start detects
@@ -280,9 +280,9 @@ class MemberAge:
         try:
             match found:
                 case LogAhead(of=nodes):
-                    write_file(self._blocked_file, encode(BlockedMember(ahead_of=nodes)))
+                    await in_thread(write_file, self._blocked_file, encode(BlockedMember(ahead_of=nodes)))
                 case DifferentData(what=what):
-                    write_file(self._blocked_file, encode(BlockedMember(differs=what)))
+                    await in_thread(write_file, self._blocked_file, encode(BlockedMember(differs=what)))
                 case OlderLog():
                     pass
         except OSError as problem:  # a full disk must not end the service

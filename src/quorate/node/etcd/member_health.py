@@ -178,7 +178,8 @@ class MemberHealthTask:
         distrusted, what = compare_data(own, others, len(self._view.authority.voters))
         self._differs, self._disagrees = (what, "") if distrusted else ("", what)
         if distrusted:
-            self._age.differs(what)
+            self._trust(False)
+            await self._age.differs(what)
         self._trust(not what)
         self._compare_at = self._now() + (COMPARE_INTERVAL_S if others and not what else COMPARE_SOON_S)
 
@@ -211,10 +212,11 @@ class MemberHealthTask:
             data_difference="" if fails else self._disagrees,
             slow_ms=0 if fails else self._health.slow_ms,
             full_disks=self._full_disks(),
+            failed_tasks=self._context.supervisor.failures(),
         )
         if known is not None and known.record == fact:
             return
-        if known is None and not (fact.fails or fact.slow_ms or fact.data_difference or fact.full_disks):
+        if known is None and fact == MemberFact(node=fact.node, incarnation=fact.incarnation):
             return  # there is nothing to report, and no former report to correct
         key = keys.fact(self._node, "store")
         guards: list[Guard] = [

@@ -105,7 +105,7 @@ class KeyReplacementTask:
 
         The function runs until its task is cancelled.
         """
-        with contextlib.suppress(OSError, ValueError, Damaged):
+        with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, Damaged):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(FIRST_ANSWERS_S):
                     await self._others()

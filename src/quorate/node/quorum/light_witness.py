@@ -31,7 +31,6 @@ from quorate.model.problems import Problem, Refused, warning
 from quorate.model.quorum.configuration import QuorumFact
 from quorate.model.quorum.light_witness import BOTH, CLOSED
 from quorate.model.records import Put, Unchanged
-from quorate.node.config.identity import load_replica
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.quorum.light_config import light_kind
@@ -166,6 +165,7 @@ class LightWitnessTask:
         self._why = why
 
     async def _step(self) -> float:
+        await self._context.replica_file.settled()  # after a restart, this node must know the witness that it has used
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
         kind = light_kind(spec)
         if not temporary_member.nothing_runs and (temporary_member.replaced_node is None or kind is None):
@@ -286,8 +286,7 @@ class LightWitnessTask:
         """Return True if this node does not use a light witness any more, and has noted that on its disk."""
         if self._context.quorum_spec.model == "light_witness" or self._temporary_member.replaced_node is not None:
             return False
-        replica = load_replica(self._context.file_paths, self._context.identity)
-        return replica.quorum.model != "light_witness"
+        return self._context.replica_file.saved.quorum.model != "light_witness"
 
     # ---------------------------------------------------------------- reporting
 

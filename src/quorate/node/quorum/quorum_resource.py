@@ -30,6 +30,7 @@ from quorate.node.quorum.witness_check import WitnessCheck
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.tasks import start_task
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder, StorageProcessStatus
@@ -205,7 +206,7 @@ class QuorumResourceTask:
             context.send_to_sentinel(
                 channel.RunProcess(channel.QUORUM_STORAGE, python_module("quorate.node.quorum.storage_process"))
             )
-            self._running = asyncio.create_task(self.connection.run(), name="quorum link")
+            self._running = start_task(context.supervisor.run("quorum link", self.connection.run), "quorum link")
         if not has_storage:
             self._end_storage_process()
             return

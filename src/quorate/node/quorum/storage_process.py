@@ -44,6 +44,8 @@ from quorate.node.quorum.storage_server import QuorumStorageServer
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Evidence, Progress, QuorumStorage, StorageLost
 from quorate.runtime.child_programs import end_owned, start_owned
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tasks import start_task
+from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
 from quorate.wire.quorum_channel import DATA_FOLDER, StorageOrder
 
@@ -85,7 +87,7 @@ class QuorumMember:
         words = [word.replace(DATA_FOLDER, str(folder)) for word in argv]
         self._started_at = boot_time_s()
         self._process = await start_owned(words, descriptors=descriptors)
-        self._watch = asyncio.create_task(self._wait(self._process), name="quorum member")
+        self._watch = start_task(self._wait(self._process), "quorum member")
 
     async def end(self, *, limit_s: float) -> None:
         """End the member's process, with SIGKILL after `limit_s`, and wait until it has ended.
@@ -135,6 +137,7 @@ class QuorumStorageProcess:
         self._woken = asyncio.Event()
         self._note = self._read_note()
         self._next_note_at = 0.0
+        self._one_write = asyncio.Lock()
         self._has_data: bool | None = None
         """True if the storage had the member's data at the last check. None if that is unknown."""
         self._checked_member = ""
@@ -366,7 +369,7 @@ class QuorumStorageProcess:
         if not self._has_data:
             self._note = replace(self._note, created=order.member)
             try:
-                write_file(self._file_paths.quorum_seen, encode(self._note))
+                await self._write_note()
             except OSError as problem:
                 storage_control.ended(boot_time_s(), after_s=0.0)
                 self._update_status(
@@ -406,8 +409,12 @@ class QuorumStorageProcess:
         self._note = replace(self._note, term=progress.term, index=progress.index)
         if boot_time_s() >= self._next_note_at:
             self._next_note_at = boot_time_s() + NOTE_INTERVAL_S
-            with contextlib.suppress(OSError):
-                write_file(self._file_paths.quorum_seen, encode(self._note))
+            if not self._one_write.locked():  # a slow disk must not delay the renewal of the claim
+                _ = start_task(self._write_note(), "note of the progress", raises=OSError)
+
+    async def _write_note(self) -> None:
+        async with self._one_write:
+            await in_thread(write_file, self._file_paths.quorum_seen, encode(self._note))
 
     def _read_note(self) -> StorageNote:
         with contextlib.suppress(OSError, Damaged):

@@ -57,9 +57,10 @@ class ApiListeners:
 
     def start(self) -> None:
         """Start the listeners in the background. This method returns before the listeners are open."""
-        self._run_loop.spawn(self._serve())
+        self._run_loop.supervise("API", self._serve)
 
     async def _serve(self) -> None:
+        await self.stop()  # an attempt that has failed may have opened some listeners
         with contextlib.suppress(TimeoutError):  # a node without a database or a lease needs an API, too
             async with asyncio.timeout(START_LIMIT_S):
                 await self._run_loop.lease_is_safe.wait()
@@ -67,7 +68,8 @@ class ApiListeners:
         context, api = self._context, self._api
         api.event_bus = bus_type(secrets.token_hex(4))
         if context.replica_updated_at:
-            api.event_bus.observe(context.view, context.wall_time(), None)  # the stream begins with the present state
+            with context.supervisor.contained("events"):
+                api.event_bus.observe(context.view, context.wall_time(), None)  # it begins with the present state
         self._server = server_type()
         addresses = set(context.own_spec().addresses.values())
         tcp = [(address, context.settings.api_port) for address in sorted(addresses)]
@@ -91,7 +93,7 @@ class ApiListeners:
         """Listen at these addresses of the cluster, with the certificate in the files of this node."""
         self._cluster_addresses = addresses
         if self._server is not None:
-            self._run_loop.spawn(self._listen_for_cluster())
+            self._run_loop.supervise("API", self._listen_for_cluster)
 
     async def _listen_for_cluster(self) -> None:
         assert self._server is not None
@@ -135,7 +137,7 @@ class ApiListeners:
         """Listen at the addresses that this node got after its start, for example on a network that was found later."""
         if new := set(self._context.own_spec().addresses.values()) - self._own_addresses:
             self._own_addresses |= new
-            self._run_loop.spawn(self._listen(sorted(new)))
+            self._run_loop.supervise("API", lambda: self._listen(sorted(new)))
 
     async def _listen(self, addresses: list[str]) -> None:
         assert self._server is not None
@@ -151,7 +153,7 @@ class ApiListeners:
             )
         if self._server is not None:
             self._server.certificate_renewed()
-            self._run_loop.spawn(self._open_door(self._own_addresses, "node"))
+            self._run_loop.supervise("API", lambda: self._open_door(self._own_addresses, "node"))
 
     async def ask_keys(self, node: NodeSpec) -> KeysAnswer | None:
         """Ask another node for the shared keys. This also works before the API of this node has started.

@@ -1,9 +1,10 @@
-"""Create the background tasks of one node. Each background task runs until the service ends."""
+"""Create the background tasks of one node. None of them is essential: each starts again after an error."""
 
 from __future__ import annotations
 
 import importlib
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable
+from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.model.backup.archive import BackupArchive
@@ -49,7 +50,11 @@ from quorate.node.tasks.type_reports import TypeReportTask
 from quorate.node.tasks.unit_control import UnitControlTask
 from quorate.ports.store import StoreUnavailable
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import in_thread
+from quorate.runtime.threads import Pool, in_thread
+
+HOUSEKEEPING_THREADS: Final = 16
+ALERT_THREADS: Final = 8
+"""How many of the threads for housekeeping may wait for the receivers of alerts."""
 
 
 class BackgroundTasks:
@@ -74,6 +79,8 @@ class BackgroundTasks:
 
         self._context = context
         self._api = api
+        self._run_loop = run_loop
+        self._listeners = listeners
         self.evictions = EvictionTask(context)
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
@@ -136,50 +143,60 @@ class BackgroundTasks:
 
     def changed(self, batch: WatchBatch | None) -> None:
         """Tell the tasks about changes of the database. `batch` is None if the whole database was read again."""
-        self.networks.changed(batch)
-        self.units.wake.changed(batch)
-        self.types.wake.changed(batch)
-        self.leftovers.wake.changed(batch)
-        self.cluster_certificate.wake.changed(batch)
         changed = None if batch is None else [change.key for change in batch.changes]
-        self.incidents.changed(changed)
-        self.availability.changed(changed)
+        contained = self._context.supervisor.contained
+        for task in (self.units, self.types, self.leftovers, self.cluster_certificate):
+            task.wake.changed(batch)
+        with contained("networks"):
+            self.networks.changed(batch)
+        with contained("incidents"):
+            self.incidents.changed(changed)
+        with contained("availability"):
+            self.availability.changed(changed)
+        with contained("events"):
+            self._listeners.changed(batch)
 
-    def coroutines(self) -> dict[str, Coroutine[object, object, None]]:
-        """Return the coroutines of all background tasks, by the names of the tasks.
-
-        Each coroutine runs until it is cancelled. The caller must await all of them.
-        """
-        return {
-            "networks": self.networks.run(),
-            "unit control": self.units.run(),
-            "resource types": self.types.run(),
-            "leftovers": self.leftovers.run(),
-            "fencing": self.fencing.run(),
-            "alerts": self.alerts.run(),
-            "compaction": self.compaction.run(),
-            "member age": self.member_age.run(),
-            "member rebuild": self.member_rebuild.run(),
-            "member health": self.member_health.run(),
-            "disk space": self.disk_space.run(),
-            "peer reachability": self.peer_reachability.run(),
-            "retention": self.retention.run(),
-            "incidents": self.incidents.run(),
-            "availability": self.availability.run(),
-            "drills": self.drills.run(),
-            "backups": self.backups.run(),
-            "certificate renewal": self.certificate.run(),
-            "cluster certificate": self.cluster_certificate.run(),
-            "shared keys": self.shared_keys.run(),
-            "keys of absent nodes": self.shared_keys.ask_absent_nodes(),
-            "local copy": self.local_copy.run(),
-            "read position": self.read_position.run(),
-            "checkpoints": self.checkpoints.run(),
-            "evictions": self.evictions.run(),
-            "installed version": watch_installed_version(self._context),
-            "upgrade": self.upgrade.run(),
-            "log size": keep_logs_short(self._context.file_paths.log, self._context.rest),
+    def start(self) -> None:
+        """Start all background tasks. They run until the service ends."""
+        context, housekeeping = self._context, Pool(HOUSEKEEPING_THREADS)
+        # A failover or the start of the node can wait for these tasks, so they never wait for a thread.
+        urgent: dict[str, Callable[[], Awaitable[None]]] = {
+            "fencing": self.fencing.run,
+            "checkpoints": self.checkpoints.run,
+            "unit control": self.units.run,
+            "leftovers": self.leftovers.run,
+            "member age": self.member_age.run,
+            "member health": self.member_health.run,
+            "shared keys": self.shared_keys.run,
+            "node list": context.replica_file.run,
         }
+        others: dict[str, Callable[[], Awaitable[None]]] = {
+            "networks": self.networks.run,
+            "resource types": self.types.run,
+            "compaction": self.compaction.run,
+            "member rebuild": self.member_rebuild.run,
+            "disk space": self.disk_space.run,
+            "peer reachability": self.peer_reachability.run,
+            "retention": self.retention.run,
+            "incidents": self.incidents.run,
+            "availability": self.availability.run,
+            "drills": self.drills.run,
+            "backups": self.backups.run,
+            "certificate renewal": self.certificate.run,
+            "cluster certificate": self.cluster_certificate.run,
+            "keys of absent nodes": self.shared_keys.ask_absent_nodes,
+            "local copy": self.local_copy.run,
+            "read position": self.read_position.run,
+            "evictions": self.evictions.run,
+            "installed version": lambda: watch_installed_version(context),
+            "upgrade": self.upgrade.run,
+            "log size": lambda: keep_logs_short(context.file_paths.log, context.rest),
+        }
+        for name, work in urgent.items():
+            self._run_loop.supervise(name, work)
+        for name, work in others.items():
+            self._run_loop.supervise(name, work, housekeeping)
+        self._run_loop.supervise("alerts", self.alerts.run, Pool(ALERT_THREADS, within=housekeeping))
 
     async def _read_problems(self) -> tuple[Problem, ...]:
         """Return all present problems of the cluster. In a large cluster, that takes a thread a second."""

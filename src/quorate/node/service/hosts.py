@@ -15,7 +15,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
+from contextvars import Context
 from functools import partial
 from pathlib import Path
 
@@ -94,7 +95,6 @@ class HostConnections:
         """
         connection = self._connections.get(name)
         if connection is None:
-            assert self._group is not None, "nothing is decided about resources before the database was read"
             connection = HostConnection(
                 name,
                 self._folder,
@@ -112,8 +112,12 @@ class HostConnections:
             if name != SHARED:
                 self._decisions.update_own_host(name, known=False)
                 self._send_to_sentinel(channel.RunHost(name))
-            self._tasks[name] = self._group.create_task(connection.run(), name=f"host {name}")
+            self._tasks[name] = self._spawn(connection.run(), f"host {name}")
         return connection
+
+    def _spawn(self, work: Coroutine[object, object, None], name: str) -> asyncio.Task[None]:
+        assert self._group is not None, "nothing is decided about resources before the database was read"
+        return self._group.create_task(work, name=name, context=Context())  # not in the pool of the task that asks
 
     def running(self, children: dict[str, int]) -> None:
         """Connect to the hosts that a former service requested. `children` are the processes that the sentinel runs."""
@@ -266,7 +270,9 @@ class HostConnections:
             report()
         elif self._group is not None and self.all_reported() and self._decisions.runs_here(spec.group, resource):
             mark = self._delayed_reports[resource] = object()
-            self._group.create_task(self._report_after(self.save_last_changes(spec), mark, resource, report))
+            _ = self._spawn(
+                self._report_after(self.save_last_changes(spec), mark, resource, report), f"end of {resource}"
+            )
         else:
             report()
 
@@ -275,8 +281,7 @@ class HostConnections:
             assert self.answer_program is not None
             reply(RequestAnswer(message.request_id, await self.answer_program(host, message)))
 
-        assert self._group is not None
-        self._group.create_task(answer(), name=f"request of {message.resource_id}")
+        _ = self._spawn(answer(), f"request of {message.resource_id}")
 
     def all_reported(self) -> bool:
         """Return True if every host has reported all its resources.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 
-from quorate.control.nodes.rebuild_member import failing_problem, older_problem
+from quorate.control.nodes.rebuild_member import failing_problem, older_problem, task_problem
 from quorate.control.queries.stale_data import remedy_for_silence, silence_problem
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import functional_level, incompatibility
@@ -52,6 +52,7 @@ class NodeProblems(LocalValue):
             self._taken_port(),
             self._older_release(),
             self.listeners.console_problem(),
+            self._failed_tasks(),
         )
         return (
             *background.compaction.problems,
@@ -89,6 +90,16 @@ class NodeProblems(LocalValue):
         if not what or (known is not None and known.fails):
             return None  # the database already reports this problem to every node
         return older_problem(context.own_spec().name, what)
+
+    def _failed_tasks(self) -> Problem | None:
+        """Return a problem if background tasks have failed, and the database does not say so.
+
+        The task that tells the database can be one of them.
+        """
+        failed, known = self.context.supervisor.failures(), self.context.view.store_member_fact(self.context.node)
+        if not failed or (known is not None and known.failed_tasks):
+            return None
+        return task_problem(self.context.own_spec().name, failed)
 
     def _older_release(self) -> Problem | None:
         """Return a problem if this node runs a release that is too old for the cluster.

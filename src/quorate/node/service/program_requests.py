@@ -23,7 +23,7 @@ from quorate.node.log import log
 from quorate.node.tasks.disk_claims import claim_disks
 from quorate.node.tasks.group_keys import ATTRIBUTES, KEYS, GroupKeys
 from quorate.ports.store import StoreError, StoreUnavailable
-from quorate.runtime.threads import in_thread
+from quorate.runtime.threads import Pool, belonging_to, in_thread
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 
@@ -32,6 +32,8 @@ LOCKS: Final = "/v1/locks"
 LIMIT_S: Final = 8.0
 """The longest time for an answer. The resource host waits a little longer."""
 RETRY_S: Final = 0.2
+THREADS: Final = 8
+"""How many threads the requests of all programs can have at a time."""
 
 
 class ProgramRequests:
@@ -48,11 +50,13 @@ class ProgramRequests:
         self._locks = locks
         self._locks_known = locks_known
         self._keys = GroupKeys(context)
+        self._threads = Pool(THREADS)
 
     async def answer(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         """Return the answer, or None if the resource host should repeat the request soon."""
         try:
-            return await self._answer(host, message)
+            with belonging_to(self._threads):
+                return await self._answer(host, message)
         except (StoreError, Damaged, TimeoutError) as problem:
             return refusal(503, error("program_database_silent", problem=str(problem) or "it does not answer in time"))
         except Exception as fault:  # noqa: BLE001 - a request of a program must not end the service

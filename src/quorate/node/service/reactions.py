@@ -8,7 +8,7 @@ from quorate.core.network.discovery import networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import LocalValue
 from quorate.model.records import WatchBatch
-from quorate.node.config.identity import Replica, save_replica
+from quorate.node.config.identity import Replica
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.log import log
@@ -52,7 +52,6 @@ class Reactions(LocalValue):
             self.run_loop.look()
             return
         if batch is None:
-            self.member.cluster_formed()
             # The other nodes have a majority without this node's member, so the member may start now.
             if self.context.prevents_quorum:
                 self.run_loop.spawn(self.member.start())
@@ -86,10 +85,7 @@ class Reactions(LocalValue):
             quorum=view.quorum_spec,
             networks_without_heartbeats=networks_without_heartbeats(view),
         )
-        try:
-            save_replica(context.file_paths, context.replica)
-        except OSError as problem:  # a full disk must not end the service: the next start reads the last copy
-            log.warning("node list", detail=f"the copy of the node list cannot be written: {problem}")
+        context.replica_file.update(context.replica)
 
 
 def _affects_nodes(key: str) -> bool:

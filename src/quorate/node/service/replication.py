@@ -13,11 +13,13 @@ from typing import Final
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.records import Absent, Put, WatchBatch, Write
+from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.ports.store import Compacted, StoreError
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 READ_PAUSE_S: Final = 0.1
 READ_LIMIT_S: Final = 1.0
@@ -69,6 +71,9 @@ class Replication:
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return
+        formed = self._context.file_paths.cluster_formed
+        if not formed.exists():  # from now on, a missing data folder is a loss of data
+            await in_thread(write_file, formed, self._context.identity.cluster_id.encode())
         self._decisions.read_all(snapshot.position, snapshot.items, sent_at)
         self._notify(None)
         async for batch in store.watch("", after_revision=snapshot.position.revision):

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
+from contextvars import Context
 
 from quorate.core.authority.messages import Order, Renewal
 from quorate.core.authority.step_context import Note
@@ -26,6 +27,7 @@ from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import carry_out
 from quorate.node.tasks.checkpoints import CheckpointTask
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import Pool, belonging_to
 from quorate.wire import sentinel_channel as channel
 
 
@@ -61,14 +63,23 @@ class RunLoop:
         assert self._tasks is not None, "the service has not started"
         return self._tasks
 
-    def spawn(self, work: Coroutine[object, object, None]) -> None:
-        """Run a coroutine in the background until it is done, or the service ends."""
-        task = self.tasks.create_task(work)
+    def spawn(self, work: Coroutine[object, object, None], name: str = "") -> None:
+        """Run essential work in the background until it is done, or the service ends. Its error ends the service."""
+        task = self.tasks.create_task(work, name=name or None, context=Context())  # not in the pool of a request
         self._requests.add(task)
         task.add_done_callback(self._requests.discard)
 
+    def supervise(self, name: str, work: Callable[[], Awaitable[None]], pool: Pool | None = None) -> None:
+        """Run other work in the background. After an error, it starts again, and the status shows that."""
+
+        async def supervised() -> None:
+            with belonging_to(pool):
+                await self._context.supervisor.run(name, work)
+
+        self.spawn(supervised(), name)
+
     def cancel(self) -> None:
-        """Cancel all tasks that `spawn` started."""
+        """Cancel all tasks that `spawn` and `supervise` started."""
         for task in self._requests:
             task.cancel()
 
@@ -142,11 +153,14 @@ class RunLoop:
                     case NeedHost(host=host):
                         self._hosts.connection(host)
                     case Settled(group=group, online=online):
-                        self._log.settled(group, online=online)
+                        with self._context.supervisor.contained("decision log"):
+                            self._log.settled(group, online=online)
                     case Note(rule=rule, branch=branch, node=node, detail=detail):
-                        self._log.noted(rule, branch, node, detail)
+                        with self._context.supervisor.contained("decision log"):
+                            self._log.noted(rule, branch, node, detail)
                     case Decided(assignment=assignment):
-                        self._log.decided(assignment)
+                        with self._context.supervisor.contained("decision log"):
+                            self._log.decided(assignment)
             self._show_progress(boot_time_s())
         finally:
             self._stepping = False

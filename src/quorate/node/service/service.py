@@ -130,7 +130,7 @@ class Service:
         self._replication = Replication(
             context,
             decisions=decisions,
-            listeners=(reactions.changed, self._background.changed, self._api.changed),
+            listeners=(reactions.changed, self._background.changed),
         )
         self._messages = SentinelMessages(
             context,
@@ -158,24 +158,24 @@ class Service:
             asyncio.get_running_loop().add_signal_handler(number, run_loop.ended.set)
         async with asyncio.TaskGroup() as tasks:
             run_loop.start(tasks, self._hosts, self._background.checkpoints)
-            coroutines = {
+            # These tasks hold the state on which safety depends. After an error, only a new service can rebuild it.
+            essential = {
                 "sentinel messages": self._messages.receive(connection),
                 "progress": run_loop.step_regularly(),
-                "link wait": self._links.run(),
                 "replication": self._replication.run(),
-                "member": self._member.run(),
-                **self._background.coroutines(),
-                "votes": self._votes.run(),
                 "quorum resource": self._quorum.run(),
                 "light witness": self._start_member_and_run_light_witness(),
             }
-            running = [tasks.create_task(work, name=name) for name, work in coroutines.items()]
+            for name, work in essential.items():
+                run_loop.spawn(work, name)
+            run_loop.supervise("link wait", self._links.run)
+            run_loop.supervise("member", self._member.run)
+            run_loop.supervise("votes", self._votes.run)
+            self._background.start()
             self._api.start()
             await run_loop.ended.wait()
             await self._api.stop()
             self._hosts.stop()
-            for task in running:
-                task.cancel()
             run_loop.cancel()
         await self.context.etcd_client.aclose()
         await connection.close()

@@ -93,6 +93,9 @@ class Shutdown:
             await after()
         else:
             await self._wait_for_others(limit_s)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(STORE_LIMIT_S):
+                await context.replica_file.settled()
         restart = context.view.node_intent(context.node).restarting
         self._run_loop.end(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
 

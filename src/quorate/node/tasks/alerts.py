@@ -81,6 +81,7 @@ class AlertTask:
 
     async def run(self) -> None:
         """Look for new alerts, and send messages. Never returns. If it is cancelled, no message is sent any more."""
+        self._busy.clear()  # after an error of this task, no message is under way
         async with asyncio.TaskGroup() as deliveries:
             while True:
                 await asyncio.sleep(TICK_S)
@@ -95,8 +96,6 @@ class AlertTask:
                     await self.record_results()
                 except StoreError as problem:
                     log.retry("alert", detail=f"an alert cannot be recorded now: {problem}")
-                except Exception as fault:  # noqa: BLE001 - an alert that cannot be made must not end the service
-                    log.warning("alert", detail=f"the alerts of the cluster cannot be worked out: {fault!r}")
 
     async def look(self, now_s: float) -> bool:
         """Record the alerts that have begun or ended. Return True if there are any. Raises StoreError."""

@@ -98,7 +98,9 @@ class DrillTask:
             refused = with_result(self._view, drill, Ending("refused", why), (), wall_s)
             await self._write(known, refused)
             return
-        member = self._view.authority.members[drill.node]
+        member = self._view.authority.members.get(drill.node)
+        if member is None:
+            return  # the node was evicted meanwhile, which the next step objects to
         begun = replace(drill, state="running", began_s=wall_s, incarnation=member.record.incarnation)
         intent = drained(self._view.node_intent(drill.node), drill, wall_s) if drill.kind == "drain" else None
         if await self._write(known, begun, intent):
@@ -113,7 +115,8 @@ class DrillTask:
     async def _write(self, known: Known[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
         """Write the record of a drill and the intent of its node. Return False if something has changed meanwhile."""
         coordinator = self._view.authority.coordinator
-        assert coordinator is not None
+        if coordinator is None:
+            return False
         key = keys.DRILL + drill.id
         guards: list[Guard] = [Unchanged(keys.COORDINATOR, coordinator.revision), guard(key, known)]
         writes: list[Write] = [Put(key, encode(drill))]

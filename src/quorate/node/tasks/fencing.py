@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from quorate.control.execution.secret_values import decrypt_secrets
@@ -71,12 +72,14 @@ class FencingTask:
 
         If this task is cancelled, the fencing that it has begun is cancelled, too.
         """
+        self._begun.clear()  # after an error of this task, all fencing begins again
         async with asyncio.TaskGroup() as tasks:
             while True:
                 self._begun = {target for target in self._begun if is_still_target(self._view, target)}
                 for target in self._due():
                     self._begun.add(target)
-                    tasks.create_task(self.fence(target), name=f"fencing of node {target.node}")
+                    fencing = self._context.supervisor.run("fencing", partial(self.fence, target))
+                    tasks.create_task(fencing, name=f"fencing of node {target.node}")
                 await self._context.stepped()
 
     def _due(self) -> tuple[Target, ...]:

@@ -71,11 +71,9 @@ class IncidentTask:
         return any(recorder.under_way or recorder.ended for recorder in recorders)
 
     def _update(self, changed: Collection[str] | None) -> None:
-        try:
+        with self._context.supervisor.contained("incidents"):  # what has ended is still recorded
             self._recorder.update(self._view, changed, self._now_s(), self._context.wall_time_s())
             self._moves.update(self._view, changed, self._now_s())
-        except Exception as fault:  # noqa: BLE001 - an incident without a description must not end the service
-            log.info("incident", detail=f"an event cannot be described: {fault!r}")
 
     async def write(self) -> None:
         """Record what has ended, if this node is the coordinator. Raises StoreError."""

@@ -22,6 +22,7 @@ from typing import Final, cast
 
 from quorate.node.validation.dialogue import HeardProbe, HeardProbes
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.schema.probes import ProbePlan, SentProbe, SentProbes
 
 SMALL_PACKETS: Final = 50
@@ -181,7 +182,7 @@ async def _send_datagrams(
                     number = _HEAD.unpack(data)[3]
                     trips_us[number] = (loop.time() - sent_s[number]) * 1e6
 
-        receiving = asyncio.create_task(receive())
+        receiving = start_task(receive(), "answers to probes")
         large = range(SMALL_PACKETS, SMALL_PACKETS + LARGE_PACKETS)
         for number in (*large, *range(SMALL_PACKETS)):  # so all answers are here after the last small one
             packet = make(number)

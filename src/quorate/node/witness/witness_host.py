@@ -12,7 +12,7 @@ import asyncio
 import contextlib
 import signal
 import ssl
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from typing import Final
 
 from quorate.adapters import pki
@@ -58,6 +58,7 @@ from quorate.node.witness.files import WitnessFolder, witness_folders, witness_r
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.routes import WitnessRoutes
 from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.tasks import first_of, start_supervised, start_task
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
@@ -93,33 +94,27 @@ class WitnessedCluster:
     async def run(self) -> None:
         """Run the member or the small server until the task is cancelled. Begin again if that is necessary."""
         while True:
-            restart = asyncio.create_task(self._restart.wait(), name="witness restart")
-            working = asyncio.create_task(self._work(), name="witness work")
-            try:
-                await asyncio.wait({restart, working}, return_when=asyncio.FIRST_COMPLETED)
-            finally:
-                restart.cancel()
-                if not working.done():
-                    working.cancel()
-                await asyncio.gather(restart, working, return_exceptions=True)
-            if not self._restart.is_set():
-                working.result()  # this task ends only with an error, which is raised here
+            await first_of(self._restart.wait(), self._work())
             self._restart.clear()
 
     async def _work(self) -> None:
         peers = Peers(tls_context(self._folder.pki))
         routes = WitnessRoutes(self._record.address, peers)
-        routes_task = asyncio.create_task(self._maintain_routes(routes), name="witness routes")
-        logs = asyncio.create_task(keep_logs_short(self._folder.path), name="witness logs")
-        report = self._age.report_regularly(self._own_endpoint, lambda: self._record.nodes, self._restart.set)
-        reports = asyncio.create_task(report, name="witness log position")
+        others: dict[str, Callable[[], Awaitable[None]]] = {
+            "witness routes": lambda: self._maintain_routes(routes),
+            "witness logs": lambda: keep_logs_short(self._folder.path),
+            "witness log position": lambda: self._age.report_regularly(
+                self._own_endpoint, lambda: self._record.nodes, self._restart.set
+            ),
+        }
+        tasks = [start_supervised(name, work) for name, work in others.items()]
         try:
             while True:
                 await self._step(peers)
         finally:
-            for task in (routes_task, logs, reports):
+            for task in tasks:
                 task.cancel()
-            await asyncio.gather(routes_task, logs, reports, return_exceptions=True)
+            await asyncio.wait(tasks)
             routes.close()
             await peers.aclose()
 
@@ -396,7 +391,7 @@ def _update_tasks(file_paths: FilePaths, etcd: str, running: dict[str, asyncio.T
             task.cancel()  # `quorate witness leave` has renamed the folder
     for name, folder in folders.items():
         if name not in running:
-            running[name] = asyncio.create_task(_serve_cluster(folder, etcd), name=f"witness {name}")
+            running[name] = start_task(_serve_cluster(folder, etcd), f"witness {name}")
 
 
 async def _serve_cluster(folder: WitnessFolder, etcd: str) -> None:

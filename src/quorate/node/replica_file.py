@@ -1,0 +1,49 @@
+"""Keep on the disk what the next start of the service must know before it can read the database."""
+
+from __future__ import annotations
+
+import asyncio
+
+from quorate.node.config.identity import Replica, save_replica
+from quorate.node.config.paths import FilePaths
+from quorate.node.log import log
+from quorate.runtime.threads import in_thread
+
+
+class ReplicaFile:
+    """Writes the newest nodes, users and settings in a thread. All nodes get a change at once, and none may stall."""
+
+    def __init__(self, file_paths: FilePaths, saved: Replica) -> None:
+        self._file_paths = file_paths
+        self.saved = saved
+        """What is on the disk."""
+        self._newest = saved
+        self._changed = asyncio.Event()
+        self._settled = asyncio.Event()
+        self._settled.set()
+
+    def update(self, replica: Replica) -> None:
+        """Let `run` write this content soon."""
+        self._newest = replica
+        self._settled.clear()
+        self._changed.set()
+
+    async def settled(self) -> None:
+        """Wait until the newest content is on the disk, or the disk has refused it."""
+        await self._settled.wait()
+
+    async def run(self) -> None:
+        """Write each change. Never returns."""
+        while True:
+            self._changed.clear()
+            replica = self._newest
+            try:
+                if replica != self.saved:
+                    await in_thread(save_replica, self._file_paths, replica)
+                    self.saved = replica
+            except OSError as problem:  # the next start reads the last copy
+                log.warning("node list", detail=f"the copy of the node list cannot be written: {problem}")
+            finally:
+                if not self._changed.is_set():
+                    self._settled.set()
+            await self._changed.wait()

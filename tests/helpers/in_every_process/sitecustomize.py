@@ -1,0 +1,15 @@
+"""Python loads this module in every process that a test starts, because `hidden_faults` has set PYTHONPATH."""
+
+import importlib
+import sys
+
+_SERVERS = (
+    "quorate.node.service.service",
+    "quorate.resource_host",
+    "quorate.web.server",
+    "quorate.node.quorum.storage_process",
+)
+
+if any(word in _SERVERS for word in sys.orig_argv):
+    for module in ("loop_watch", "inner_faults"):
+        importlib.import_module(module).install()

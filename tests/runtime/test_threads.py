@@ -1,0 +1,61 @@
+"""Pools of threads, and work for which nobody waits any more."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+
+import pytest
+
+from quorate.runtime.threads import Abandoned, Pool, belonging_to, in_thread, stop_if_abandoned
+
+
+async def turns() -> None:
+    for _ in range(10):
+        await asyncio.sleep(0)
+
+
+def start(pool: Pool | None, release: threading.Event) -> asyncio.Task[bool]:
+    with belonging_to(pool):
+        return asyncio.create_task(in_thread(release.wait))
+
+
+async def test_full_pool_delays_its_own_tasks_and_those_of_the_pools_within_it_but_no_others() -> None:
+    outer, release, before = Pool(3), threading.Event(), threading.active_count()
+    first, second = Pool(2, within=outer), Pool(2, within=outer)
+    hanging = [start(first, release) for _ in range(5)]
+    await turns()
+    assert threading.active_count() - before == 2
+    hanging += [start(second, release) for _ in range(5)]
+    await turns()
+    assert threading.active_count() - before == 3
+    assert await in_thread(divmod, 7, 2) == (3, 1)
+    release.set()
+    assert all(await asyncio.gather(*hanging))
+
+
+async def test_abandoned_work_keeps_its_place_until_it_has_ended() -> None:
+    pool, release, stopped = Pool(1), threading.Event(), []
+
+    def work() -> None:
+        release.wait()
+        with pytest.raises(Abandoned):
+            stop_if_abandoned()
+        stopped.append(True)
+
+    with belonging_to(pool):
+        abandoned = asyncio.create_task(in_thread(work))
+        await turns()
+        abandoned.cancel()
+        later = asyncio.create_task(in_thread(stopped.copy))
+    await turns()
+    release.set()
+    assert await later == [True]
+
+
+async def test_error_of_the_work_frees_its_place() -> None:
+    with belonging_to(Pool(1)):
+        for _ in range(2):
+            with pytest.raises(ZeroDivisionError):
+                await in_thread(divmod, 1, 0)
+        await in_thread(stop_if_abandoned)
