@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from types import MappingProxyType
@@ -26,7 +26,7 @@ def hosted_processes(
     folder: Path,
     sentinel: Path | None = None,
     log: Callable[[str], None] = lambda _: None,
-    answer: Callable[[ProgramRequest], Awaitable[ProgramAnswer]] = _refuse,
+    answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]] = _refuse,
     environment: Mapping[str, str] = MappingProxyType({}),
 ) -> Iterator[HostedProcesses]:
     """Offer the facility with a valid lease, until the end of the block. `sentinel` is the socket of a sentinel.
