@@ -179,6 +179,24 @@ def test_passwords_are_not_in_the_file_or_the_report() -> None:
     assert "hunter2" not in repr(result.imported)
 
 
+@pytest.mark.parametrize(
+    "options",
+    ["password=hunter2,user=a,ro", "user=a,pass=hunter,,2,ro", "user=a%hunter2,ro", "user=a,ro,password=hunter2"],
+)
+def test_password_of_a_cifs_mount_becomes_a_secret(options: str) -> None:
+    given = f"device=//files/a directory=/srv fstype=cifs options={options}"
+    result = from_pacemaker(cib(primitive("a", "ocf:heartbeat:Filesystem", given)))
+    assert (result.resources["a"].secrets, result.resources["a"].properties["options"]) == (("password",), "user=a,ro")
+    assert "hunter" not in repr(result.imported)
+
+
+def test_parameter_of_an_agent_with_a_password_inside_becomes_a_secret() -> None:
+    given = "device=//files/a directory=/srv fstype=smbfs options=password=hunter2 unknown=https://a:hunter2@b"
+    result = from_pacemaker(cib(primitive("a", "ocf:heartbeat:Filesystem", given)))
+    assert result.resources["a"].secrets == ("options",)
+    assert "hunter" not in repr(result.imported)
+
+
 def members(*ids: str, options: str = "") -> str:
     return f"<resource_set {options}>" + "".join(f'<resource_ref id="{own}"/>' for own in ids) + "</resource_set>"
 

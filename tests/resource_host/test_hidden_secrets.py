@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -149,3 +150,32 @@ class Careless(ResourceType):
     async def looks_alive(self): return True
     async def is_alive(self): return True
 """
+
+
+MOUNT = """#!/bin/sh
+cd "$(dirname "$0")" && echo "$@" > arguments
+cat "$(echo "$4" | sed 's/.*credentials=//')" | tee credentials
+exit 32
+"""
+"""Stands for `mount`, because many kernels for tests have no CIFS. It fails, and prints the password."""
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("owner", [0, 65_534], ids=["folder_of_root", "folder_of_a_user"])
+def test_password_of_a_cifs_mount_is_passed_in_a_file_and_not_as_argument(tmp_path: Path, owner: int) -> None:
+    require_root()
+    (tmp_path / "keys").write_bytes(KEY)
+    (tmp_path / "mount").write_text(MOUNT)
+    (tmp_path / "mount").chmod(0o755)
+    (tmp_path / "home").mkdir()
+    os.chown(tmp_path / "home", owner, owner)
+    point = str(tmp_path / "home/data")
+    properties: dict[str, PropertyValue] = {"device": "//files/a", "mount_point": point, "file_system": "cifs"}
+    with HostUnderTest(
+        tmp_path, "--secret-keys", str(tmp_path / "keys"), prefix=("env", f"PATH={tmp_path}:/usr/bin:/bin")
+    ) as host:
+        service = host.connect()
+        service.send(opened("file_system", properties, {"password": " correct,horse"}), Online("r", 1))
+        assert service.state(ReportedState.FAILED).detail.endswith("password= ***")
+    assert (tmp_path / "credentials").read_text() == "password= correct,horse\n"
+    assert "horse" not in (tmp_path / "arguments").read_text()

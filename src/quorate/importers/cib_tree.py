@@ -12,7 +12,7 @@ from xml.parsers import expat
 
 from quorate.importers.report import Tracked
 from quorate.model.problems import Refused, error
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.secret_rule import is_secret_name, secrets_in_text
 
 MAX_DEPTH: Final = 40
 """The largest depth of elements in each other. A CIB has about 12."""
@@ -93,7 +93,7 @@ class Element(Tracked):
 
 
 def _shown(name: str, value: str) -> str:
-    return name if is_secret_name(name) else f"{name}={value}"
+    return name if is_secret_name(name) or any(secrets_in_text(value)) else f"{name}={value}"
 
 
 class _Unsafe(Exception):

@@ -5,6 +5,7 @@ Every property is checked against the definition of its type, as the cluster wil
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from pathlib import PurePosixPath
 from typing import Final
@@ -20,7 +21,7 @@ from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, check_value
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.secret_rule import is_secret_name, secrets_in_text
 
 FindType = Callable[[str], Manifest | str]
 """Returns the manifest of the type with this name, or the reason why this machine cannot use the type."""
@@ -28,6 +29,8 @@ FindType = Callable[[str], Manifest | str]
 FILE_SYSTEMS: Final = {"ext4", "xfs", "btrfs", "nfs", "cifs"}
 DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
 """The options of `mount` with which the agent Filesystem lets people name a device."""
+_CIFS_PASSWORD: Final = re.compile(r"(?:^|,)pass(?:word2?|wd)?=(?:,,|[^,])+|((?:^|,)user(?:name)?=[^,%]*)%[^,]+")
+"""A password among the options of a mount. Two commas stand for one. Old configurations have username=NAME%PASSWORD."""
 LIBVIRT: Final = "qemu:///system"
 COLLECTIVE_UNITS: Final = {
     "postgresql": "postgresql@15-main",
@@ -100,7 +103,9 @@ class NewResource:
     def set_property(self, part: Part, name: str, value: PropertyValue) -> bool:
         """Set a property of the type, and return True. If the type does not accept the value, report `part`."""
         if self.manifest is None:
-            definition = PropertyDefinition(name=name, kind=PropertyKind.STRING, words="", secret=is_secret_name(name))
+            definition = PropertyDefinition(
+                name=name, kind=PropertyKind.STRING, words="", secret=is_secret_name(name), may_be_secret=True
+            )
         elif found := [one for one in self.manifest.properties if one.name == name]:
             definition = found[0]
         else:
@@ -108,7 +113,8 @@ class NewResource:
                 part, warning("import_parameter", parameter=name, name=self.name, type=self.draft.type)
             )
             return False
-        if definition.secret:
+        inside = next((secret for secret, _ in secrets_in_text(str(value))), "")
+        if definition.secret or (inside and definition.may_be_secret):
             self.need_secret(part, name)
             return True
         if definition.kind is PropertyKind.INTEGER and isinstance(value, str) and whole_number(value) is not None:
@@ -116,6 +122,8 @@ class NewResource:
         if self.manifest is not None and not self._fits(part, definition, value):
             return False
         self.draft.properties[name] = value
+        if inside:
+            self.report.differs(part, warning("secret_in_value", setting=name, name=self.name, secret=inside))
         part.accept()
         return True
 
@@ -248,6 +256,9 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
         elif target == "network" and ":" in value:
             value, _, label = value.partition(":")
             report.differs(pair.part, warning("import_setting", setting=f"the label {label}", name=f"resource {name}"))
+        elif target == "options" and (found := _CIFS_PASSWORD.subn(r"\1", value))[1]:
+            value = found[0].lstrip(",")
+            made.need_secret(pair.part, "password")
         made.set_property(pair.part, target, value)
     for pair in given.values():
         if pair.value in conversion.equal.get(pair.name, ()):

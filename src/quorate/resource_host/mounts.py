@@ -112,7 +112,7 @@ class HostedMounts(Mounts):
         return (await ChildProgram(("stat", "--file-system", point), limit_s=ANSWER_LIMIT_S).run()).status == 0
 
     @override
-    async def mount(self, device: str, point: str, file_system: str, options: str) -> None:
+    async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
         path = file_systems.real_path(device)
         try:
             holding = _holding(path)
@@ -136,15 +136,18 @@ class HostedMounts(Mounts):
         except OSError as problem:
             raise MountFailed(f"{point} cannot be the mount point: {problem.strerror or problem}") from problem
         self._points[point] = place
-        words = ("-t", file_system, "-o", _with_safe_options(options), path)
-        with _closing(folder):
+        with _closing(folder), _credentials(password) as files:
+            options = ",".join((_with_safe_options(options), *(f"credentials=/proc/self/fd/{file}" for file in files)))
+            words = ("-t", file_system, "-o", options, path)
             await self._hold(path, holding)
             if isinstance(holding, FileSystemHolding):
                 with contextlib.suppress(OSError):  # the mount says what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
                 refusal = await _mount_on(folder, *words)
-            else:  # the helper programs of network file systems look the folder up by its name
-                refusal = await (_run("mount", *words, str(place)) if is_guarded else _mount_by_detour(folder, *words))
+            elif is_guarded:  # the helper programs of network file systems look the folder up by its name
+                refusal = await _run("mount", *words, str(place), descriptors=files)
+            else:
+                refusal = await _mount_by_detour(folder, files, *words)
         if refusal:
             raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{folder}/.', point)}")
         if not self._mounts(path):  # the sentinel would not find it
@@ -262,6 +265,17 @@ async def find_source(name: str) -> str:
         raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
 
 
+@contextlib.contextmanager
+def _credentials(password: str) -> Iterator[tuple[int, ...]]:
+    """Offer a password as an open file for mount.cifs, or no file for no password. No folder contains the file."""
+    if not password:
+        yield ()
+        return
+    with os.fdopen(os.memfd_create("credentials"), "wb", buffering=0) as file:
+        file.write(f"password={password}\n".encode())
+        yield (file.fileno(),)
+
+
 def _with_safe_options(options: str) -> str:
     """Add `nosuid` and `nodev`, unless the options say the opposite.
 
@@ -303,14 +317,14 @@ def _open_mount_point(point: str) -> tuple[int, Path, bool]:
 
 async def _mount_on(folder: int, *words: str) -> str:
     """Run `mount` with an open folder as its last argument. The result is that of `_run`."""
-    return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{folder}/.", folders=(folder,))
+    return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{folder}/.", descriptors=(folder,))
 
 
-async def _mount_by_detour(folder: int, *words: str) -> str:
+async def _mount_by_detour(folder: int, files: tuple[int, ...], *words: str) -> str:
     """Mount on a new folder of root, and bring the mount to an open folder. The result is that of `_run`."""
     detour = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
     try:
-        refusal = await _run("mount", *words, detour)
+        refusal = await _run("mount", *words, detour, descriptors=files)
         if not refusal:
             refusal = await _mount_on(folder, "--bind", detour)
             refusal = await _run("umount", "--no-canonicalize", "--internal-only", detour) or refusal
@@ -320,14 +334,14 @@ async def _mount_by_detour(folder: int, *words: str) -> str:
             Path(detour).rmdir()  # noqa: ASYNC240 - /run is in memory
 
 
-async def _run(*words: str, folders: tuple[int, ...] = ()) -> str:
-    """Run a program that inherits the descriptors `folders`. Return "" if it has succeeded, or what it has printed."""
+async def _run(*words: str, descriptors: tuple[int, ...] = ()) -> str:
+    """Run a program that inherits the `descriptors`. Return "" if it has succeeded, or what it has printed."""
     ended = await ChildProgram(
         words,
         limit_s=PROGRAM_LIMIT_S,
         keeps_end=True,
         errors="in output",
-        descriptors=folders,
+        descriptors=descriptors,
         leaves_children=True,
         must_die=True,  # otherwise the mount could appear after the resource has stopped
     ).run()

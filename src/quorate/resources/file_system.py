@@ -73,6 +73,12 @@ MANIFEST: Final = Manifest(
             words="mount options, separated by commas; nosuid and nodev are added, unless you give suid or dev",
         ),
         PropertyDefinition(
+            name="password",
+            kind=PropertyKind.STRING,
+            secret=True,
+            words="password for cifs; the user and the domain are options: username=NAME,domain=NAME",
+        ),
+        PropertyDefinition(
             name="grace_ms",
             kind=PropertyKind.INTEGER,
             unit="ms",
@@ -138,12 +144,19 @@ class FileSystem(ResourceType):
                 f"{settings.device} cannot have a file system of the kind {settings.file_system}; set file_system to "
                 f"one of these: {kinds}"
             )
+        password = str(await self.context.secret("password") or "")
+        if password and settings.file_system != "cifs":
+            raise CannotComeOnlineAnywhere("only cifs has a password; remove it with --set password=")
+        if "\n" in password:
+            raise CannotComeOnlineAnywhere("password must have one line; set it again")
         try:
             self._device = await self.context.mounts.find(settings.device)
             await self.context.mounts.claim(() if on_server else (self._device,))
             if not on_server:
                 await reserve(self.context, self._device, settings.reservation)
-            await self.context.mounts.mount(self._device, settings.mount_point, settings.file_system, settings.options)
+            await self.context.mounts.mount(
+                self._device, settings.mount_point, settings.file_system, settings.options, password
+            )
         except DeviceMissing as problem:
             raise MissingForNow(str(problem)) from problem
         except (MountedElsewhere, DiskTaken) as problem:  # on another node, it would be mounted a second time

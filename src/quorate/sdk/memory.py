@@ -321,7 +321,7 @@ class MemoryMounts(Mounts):
         return self.mounted.get(device) == point
 
     @override
-    async def mount(self, device: str, point: str, file_system: str, options: str) -> None:
+    async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
         if not self._world.grants_holdings:
             raise HoldRefused("the node has no lease")
         self.mounted[device] = point

@@ -58,11 +58,12 @@ class Mounts(Protocol):
         """Return False if the file system is on another machine that does not answer within seconds."""
         ...
 
-    async def mount(self, device: str, point: str, file_system: str, options: str) -> None:
+    async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
         """Mount a file system. Commas separate the mount options.
 
         The mount has `nosuid` and `nodev`, unless the options have `suid` or `dev`.
         If the device is still mounted there, unmount it first. `point` may contain links that only root can change.
+        `password` is for cifs, and must have one line. It reaches the mount program in a file, not as an argument.
         Raise MountFailed, DeviceMissing or HoldRefused.
         """
         ...
