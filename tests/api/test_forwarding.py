@@ -12,16 +12,20 @@ import pytest
 from in_memory.node_in_memory import make_pki, node_spec
 from servers.rest_server import rest_server
 
-from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CertificateFiles, Forwarder
+from quorate.adapters.etcd import peers
+from quorate.api.app import ASK_LIMIT_S
+from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CONNECT_LIMIT_S, CertificateFiles, Forwarder
 from quorate.api.identity import TlsPaths, server_context
 from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
+from quorate.core.authority.timings import PROFILES
 from quorate.core.network.paths import PathState
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.node.config.paths import FilePaths
+from quorate.node.witness import member_age
 
 WHOLE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}"
 
@@ -103,3 +107,10 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
     async with node2(tmp_path, WHOLE.replace(b": 2", b": %d" % size)[:-2] + b" " * size) as (spec, certificate, _):
         with pytest.raises(ChangeOutcomeUnknown, match="larger than"):
             await Forwarder(certificate, tuple).forward(spec, "GET", "/v1/x", b"", None)
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_node_that_is_near_enough_for_the_database_is_near_enough_for_all_other_requests(profile: str) -> None:
+    round_trip_s = PROFILES[profile].connect_limit_s / 2
+    assert min(CONNECT_LIMIT_S, peers.LIMIT_S) > 2 * round_trip_s
+    assert min(ASK_LIMIT_S, member_age.ASK_LIMIT_S) > 4 * round_trip_s, "TCP, TLS, the request, and one in reserve"

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import gc
+import os
 import socket
 import ssl
-import weakref
+import tracemalloc
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -15,15 +16,16 @@ import pytest
 from servers.rest_server import LIMIT_S, Rest, read_events, rest_server
 
 from quorate.api import identity, server
+from quorate.api.console_door import ConsoleDoor
 from quorate.api.identity import TlsPaths
 from quorate.api.server import ApiServer
 from quorate.api.strangers import (
-    GC_AFTER_CONNECTIONS,
     MAX_UNIDENTIFIED,
     MAX_UNIDENTIFIED_PER_SOURCE,
     UnidentifiedConnections,
 )
 from quorate.files import key_names
+from quorate.runtime.threads import in_thread
 
 
 @pytest.fixture
@@ -48,7 +50,7 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
 
 
 async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "HANDSHAKE_LIMIT_S", 0.1)
+    monkeypatch.setattr("quorate.api.strangers.HANDSHAKE_LIMIT_S", 0.1)
     another = ApiServer()
     await another.start(rest.world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(rest.pki))
     reader, writer = await asyncio.open_connection("127.0.0.1", another.ports[0])
@@ -75,25 +77,39 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
             end.close()
 
 
-def test_memory_of_closed_connections_is_freed_while_new_ones_arrive() -> None:
+@pytest.mark.parametrize("listener", ["API", "console"])
+async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a service."""
+    tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA)
+    door, paths = ConsoleDoor(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = rest.port if listener == "API" else free.getsockname()[1]
+    if listener == "console":
+        await door.listen(("127.0.0.1", port), paths.certificate, paths.key)
 
-    class Left:
-        def __init__(self) -> None:
-            self.other = self
+    def visit(times: int) -> None:
+        for number in range(times):
+            with socket.create_connection(("127.0.0.1", port)) as plain:
+                plain.sendall((b"", b"no TLS at all", b"\x16\x03\x01")[number % 3])
+            with tls.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost") as secure:
+                secure.sendall(b"GET /v1/me HTTP/1.1\r\nHost: x\r\n\r\n")
+                secure.recv(1)  # the rest is unread, so the connection is reset
 
-    left, strangers = weakref.ref(Left()), UnidentifiedConnections(set)
-    pairs = [socket.socketpair() for _ in range(GC_AFTER_CONNECTIONS)]
+    def sessions() -> int:
+        return sum(isinstance(one, ssl.SSLObject) for one in gc.get_objects())
+
+    await in_thread(visit, 1)
     gc.disable()
+    tracemalloc.start()
     try:
-        for connection, _ in pairs:
-            assert left() is not None
-            strangers.accepted(connection, "10.0.1.1")
+        before = sessions()
+        await in_thread(visit, 30)
+        assert tracemalloc.get_traced_memory()[0] < 30 * 50_000
+        assert sessions() - before <= 2 * MAX_UNIDENTIFIED_PER_SOURCE
     finally:
+        tracemalloc.stop()
         gc.enable()
-        for end in (end for pair in pairs for end in pair):
-            end.close()
-    assert left() is None
+        await door.stop()
 
 
 def open_files() -> int:

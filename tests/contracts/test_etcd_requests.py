@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import socket
+import ssl
+import time
 from collections.abc import AsyncIterator, Iterator
-from contextlib import aclosing
+from contextlib import aclosing, closing, suppress
 from pathlib import Path
 from typing import TypeVar
 
@@ -34,6 +37,7 @@ from servers.http2_server import (
 )
 
 from quorate.adapters.etcd.client import EtcdClient
+from quorate.adapters.etcd.connections import Connections
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import (
@@ -50,7 +54,9 @@ from quorate.adapters.etcd.messages import (
     WatchResponse,
 )
 from quorate.adapters.etcd.protobuf import encode
+from quorate.core.authority.timings import WIDE
 from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 
 Shown = TypeVar("Shown")
 
@@ -156,6 +162,44 @@ async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() 
             assert (await anext(messages)).events
             with pytest.raises(NoAnswer, match="ends"):
                 await anext(messages)
+
+
+async def test_unused_connection_is_closed_if_its_server_has_said_that_it_ends() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener, closing(Connections(None)) as connections:
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        connections.give_back(url, first := await connections.take(url))
+        first.data_received(frame(SETTINGS, 0, 0) + frame(GOAWAY, 0, 0, bytes(8)))
+        assert await connections.take(url) is not first
+        with listener.accept()[0] as accepted:
+            accepted.settimeout(PATIENCE_S)
+            while await in_thread(accepted.recv, 1000):
+                pass
+
+
+async def test_member_in_a_far_site_is_reached_with_the_profile_wide(tmp_path: Path) -> None:
+    """The handshake takes longer than the other profiles allow for a connection, and for a whole attempt."""
+    files = certificates(tmp_path)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(files.certificate, files.key)
+
+    def answer_late(listener: socket.socket) -> None:
+        with listener.accept()[0] as plain:
+            time.sleep(0.45)
+            with tls.wrap_socket(plain, server_side=True) as connection:
+                while b"/k" not in (part := connection.recv(65_536)):
+                    assert part
+                head = frame(SETTINGS, 0, 0) + frame(HEADERS, END_HEADERS, 1, encode_headers([(":status", "200")]))
+                connection.sendall(head + frame(DATA, 0, 1, bytes(5)) + result(1))
+                with suppress(OSError):
+                    while connection.recv(65_536):
+                        pass
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        served = asyncio.ensure_future(in_thread(answer_late, listener))
+        urls = [f"https://127.0.0.1:{listener.getsockname()[1]}", "https://127.0.0.1:1"]
+        async with EtcdClient(urls, tls=client_context(files), connect_s=WIDE.connect_limit_s) as etcd_client:
+            assert not (await etcd_client.range(RangeRequest(b"/k"), timeout_s=5.0)).kvs
+        await served
 
 
 async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch: pytest.MonkeyPatch) -> None:

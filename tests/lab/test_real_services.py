@@ -160,6 +160,27 @@ def test_group_stays_if_the_stop_command_of_its_one_time_unit_fails(lab: Lab) ->
         until("the move ends", lambda: where(lab, "test -e /run/stuck") == [2], LIMIT_S)
 
 
+def test_unit_that_does_not_stop_keeps_no_other_unit_from_being_controlled(lab: Lab) -> None:
+    waits = "ExecStop=sh -c 'while test -e /run/hold; do sleep 0.2; done'\nTimeoutStopSec=infinity\n"
+    unit = "[Service]\nExecStart=sleep 86426\n"
+    install(lab, {"slow.service": unit + waits, "other.service": unit})
+    shell(lab, 1, "touch /run/hold; systemctl start slow other")
+    until_whole(lab)
+    try:
+        for words in ("group create s --preferred node3", "resource create slow --type systemd:slow --group s"):
+            cluster(lab, words)
+        cluster(lab, "group online s")
+        until("node1 stops the unit", lambda: shell(lab, 1, "systemctl is-active slow") == "deactivating", LIMIT_S)
+        with group(lab, "other --type systemd:other"):
+            check_only_on(lab, 3, "systemctl is-active other")
+            check_one_owner(where(lab, "systemctl is-active slow", (2, 3)))
+    finally:
+        shell(lab, 1, "rm /run/hold")
+    until("the group starts after the stop", lambda: where(lab, "systemctl is-active slow") == [3], LIMIT_S)
+    cluster(lab, "group offline s --wait")
+    cluster(lab, "group delete s --force")
+
+
 def test_socket_and_companion_of_a_unit_move_with_it_and_start_nowhere_else(lab: Lab) -> None:
     enabled = "[Install]\nWantedBy=multi-user.target\n"
     units = {

@@ -21,6 +21,7 @@ CALLED_BY_OTHERS: Final = {
     *("list_commands", "get_command", "format_commands"),  # click
     *("connection_lost", "data_received", "datagram_received"),  # asyncio
     "emit",  # logging
+    *("readable", "readinto", "writable"),  # io
     "main_loop",  # uvicorn
     *(
         "Container",

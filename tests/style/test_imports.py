@@ -18,7 +18,7 @@ import quorate
 
 HOMES = {
     "cryptography": ["adapters.passwords", "adapters.pki", "adapters.sealing", "certificates"],
-    "h11": ["resource_host.program_http"],
+    "h11": ["adapters.http_connection", "resource_host.program_http"],
     "h2": ["adapters.etcd.http2"],
     "httpx2": ["runtime.http_clients"],
     "jinja2": ["web.templating"],
@@ -52,7 +52,7 @@ HOMES = {
         "web.wizards",
     ],
     "tomlkit": ["node.config.settings", "cli.*"],
-    "uvicorn": ["api.*", "node.service.service", "web.server"],
+    "uvicorn": ["adapters.http_connection", "api.*", "node.service.service", "web.server"],
     "yaml": ["wire.configuration_file"],
 }
 """Each large library and the modules that may import it. `x.*` means all modules below x."""

@@ -72,6 +72,7 @@ FIGURES = {
     "database election": "store_election_s",
     "hang limit": "hang_limit_s",
     "one database read": "store_read_limit_s",
+    "one connection": "connect_limit_s",
     "one transaction": "store_commit_limit_s",
     "declaration wait": "declaration_wait_s",
     "takeover bound": "takeover_bound_s",

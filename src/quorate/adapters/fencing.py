@@ -61,6 +61,7 @@ class InstalledAgents:
                 errors="in output",
                 environment={"PATH": PATH, "LC_ALL": "C.UTF-8"},
                 folder="/",
+                linger_s=limit_s,  # a child of the agent may still be switching the node off
             ).run()
         except OSError as problem:
             return AgentAnswer(None, f"{program} cannot be run: {problem.strerror}")

@@ -58,6 +58,7 @@ from quorate.schema.objects import AsOf
 from quorate.schema.previews import Preview
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.users import SignInRequest
+from quorate.wire.request_body import receive_body
 
 log = logging.getLogger("quorate.api")
 
@@ -330,12 +331,10 @@ def _openapi_description() -> bytes:
 
 
 async def _receive_body(request: Request, most: int) -> bytes:
-    data = bytearray()
-    async for chunk in request.stream():
-        data += chunk
-        if len(data) > most:
-            raise Refused([error("body_too_large", most=most)])
-    return bytes(data)
+    data = await receive_body(request.stream(), most)
+    if data is None:
+        raise Refused([error("body_too_large", most=most)])
+    return data
 
 
 def _sign_in_endpoint(sign_ins: SignIns) -> Endpoint:

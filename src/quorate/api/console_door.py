@@ -17,7 +17,13 @@ from pathlib import Path
 from typing import Final
 
 from quorate.api.identity import user_of
-from quorate.api.strangers import HANDSHAKE_LIMIT_S, UnidentifiedConnections, end_at_once, tcp_listener
+from quorate.api.strangers import (
+    UnidentifiedConnections,
+    end_at_once,
+    serve_tls,
+    tcp_listener,
+    with_streams,
+)
 from quorate.model.base import MutableState
 from quorate.wire.console_connection import connection_name
 
@@ -30,7 +36,6 @@ If there are too many, the one that has been silent for the longest time ends. A
 second, so strangers who only open connections lose theirs first.
 """
 CHUNK_BYTES: Final = 65_536
-BACKLOG: Final = 32
 START_LIMIT_S: Final = 15.0
 """The longest time in seconds that a browser waits for the start of the console."""
 START_CHECK_INTERVAL_S: Final = 0.05
@@ -73,13 +78,8 @@ class ConsoleDoor:
             connection.context = self._certificates[endpoint]
 
         context.sni_callback = use_newest
-        self._servers[endpoint] = await asyncio.start_server(
-            self._pass_on,
-            sock=tcp_listener(*endpoint, self._strangers, before_address_exists=True),
-            backlog=BACKLOG,
-            ssl=context,
-            ssl_handshake_timeout=HANDSHAKE_LIMIT_S,
-        )
+        listener = tcp_listener(*endpoint, self._strangers, before_address_exists=True)
+        self._servers[endpoint] = await serve_tls(listener, context, with_streams(self._pass_on))
 
     async def stop(self) -> None:
         """Close all listeners and connections."""
@@ -113,6 +113,8 @@ class ConsoleDoor:
             self._passed.discard(passed)
             for one in filter(None, (writer, console)):
                 end_at_once(one)
+            if (problem := reader.exception()) is not None:
+                problem.__traceback__ = None  # it refers to the reader, whose unread bytes would stay in memory
 
     def _make_room(self, address: str) -> None:
         """End the connection that has been silent for the longest time, if there are too many."""

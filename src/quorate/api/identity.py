@@ -17,8 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from uvicorn.protocols.http.h11_impl import H11Protocol
-
+from quorate.adapters.http_connection import TimedProtocol
 from quorate.api.strangers import UnidentifiedConnections
 from quorate.certificates import read_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
@@ -70,7 +69,7 @@ def user_of(connection: socket.socket) -> int:
     return int(user_id)
 
 
-class CallerProtocol(H11Protocol):
+class CallerProtocol(TimedProtocol):
     """Handles the HTTP requests of one connection, and identifies its caller."""
 
     caller_with_key: Callable[[str], Caller] | None = None
@@ -78,6 +77,9 @@ class CallerProtocol(H11Protocol):
     strangers: UnidentifiedConnections | None = None
     from_console = False
     """True if only the console of this node can open this connection."""
+    request_limit_s = 120.0
+    """A request can contain a whole backup."""
+    _stranger_limit: asyncio.TimerHandle | None = None
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -88,10 +90,17 @@ class CallerProtocol(H11Protocol):
         self.app_state = {**self.app_state, "caller": caller}
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
-            self.loop.call_later(STRANGER_LIMIT_S, transport.close)
+            self._stranger_limit = self.loop.call_later(STRANGER_LIMIT_S, transport.close)
         elif self.strangers is not None:
             self.strangers.identified(transport.get_extra_info("socket").fileno())
             self._close_oldest_connection()
+
+    @override
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Stop the timer, which would keep the memory of the connection."""
+        super().connection_lost(exc)
+        if self._stranger_limit is not None:
+            self._stranger_limit.cancel()
 
     def check_access(self) -> None:
         """Close the connection if the caller was revoked or evicted, or has another role now."""

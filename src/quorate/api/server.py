@@ -23,7 +23,7 @@ from uvicorn.server import ServerState
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.identity import CallerProtocol, TlsPaths, server_context
-from quorate.api.strangers import ACCEPT_BATCH, HANDSHAKE_LIMIT_S, UnidentifiedConnections, tcp_listener
+from quorate.api.strangers import UnidentifiedConnections, serve_tls, tcp_listener
 from quorate.control.events.stream import EventContext
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
@@ -228,13 +228,8 @@ class ApiServer:
     async def _serve(
         self, listener: socket.socket, tls: ssl.SSLContext | None, config: Config, strangers: UnidentifiedConnections
     ) -> asyncio.Server:
-        return await asyncio.get_running_loop().create_server(
-            functools.partial(self._make_protocol, strangers, config),
-            sock=listener,
-            backlog=ACCEPT_BATCH,
-            ssl=tls,
-            ssl_handshake_timeout=HANDSHAKE_LIMIT_S,
-        )
+        assert tls is not None
+        return await serve_tls(listener, tls, functools.partial(self._make_protocol, strangers, config))
 
     def _make_protocol(self, strangers: UnidentifiedConnections, config: Config) -> CallerProtocol:
         protocol = CallerProtocol(config, self._remote_state, {})

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import gc
 import socket
-import time
-from collections.abc import Callable, Container
+import ssl
+from asyncio.sslproto import SSLProtocol
+from collections.abc import Awaitable, Callable, Container
 from typing import Any, Final
 
 from quorate.runtime.overriding import override
@@ -21,13 +21,8 @@ from quorate.runtime.overriding import override
 MAX_UNIDENTIFIED: Final = 128
 MAX_UNIDENTIFIED_PER_SOURCE: Final = 4
 
-GC_AFTER_CONNECTIONS: Final = 64
-GC_PAUSE_FACTOR: Final = 9
-"""The pause between two collections of memory, as a multiple of the time that the last one took. With a fixed pause of
-one second, connections from a fast machine could fill hundreds of MiB of memory."""
-
 ACCEPT_BATCH: Final = 8
-"""The number of connections that are accepted in one round of the event loop. Each connection takes 300 KiB of memory
+"""The number of connections that are accepted in one round of the event loop. Each connection takes memory
 until it is closed."""
 ACCEPT_QUEUE: Final = 128
 """The number of connections that wait in the kernel to be accepted."""
@@ -53,9 +48,6 @@ class UnidentifiedConnections:
         self._nodes = nodes
         self._open: list[tuple[socket.socket, str]] = []
         """The open connections with their sources, the oldest first."""
-        self._connections_since_gc = 0
-        """The number of connections since the last collection of memory."""
-        self._next_gc_s = 0.0
 
     def accepted(self, connection: socket.socket, source: str) -> None:
         """Count a new connection, and close another one if there are too many."""
@@ -67,14 +59,6 @@ class UnidentifiedConnections:
             nodes = self._nodes()
             self._disconnect(next((known for known in self._open if known[1] not in nodes), self._open[0]))
         self._open.append((connection, source))
-        self._connections_since_gc += 1
-        began_s = time.monotonic()
-        if self._connections_since_gc >= GC_AFTER_CONNECTIONS and began_s >= self._next_gc_s:
-            # After a connection has ended, the objects of its TLS refer to each other in circles. Without a collection
-            # of memory, these objects would fill the memory.
-            gc.collect()
-            ended_s = time.monotonic()
-            self._connections_since_gc, self._next_gc_s = 0, ended_s + GC_PAUSE_FACTOR * (ended_s - began_s)
 
     def identified(self, descriptor: int) -> None:
         """Stop counting a connection, because its caller has shown a certificate."""
@@ -143,6 +127,44 @@ def tcp_listener(
         listener.close()
         raise
     return listener
+
+
+class _TlsConnection(SSLProtocol):
+    """The TLS of one connection, which frees its memory when the connection ends.
+
+    In asyncio's own servers, an error and the objects of its connection refer to each other. They keep 300 KiB until
+    the garbage collector runs, and strangers can make such connections faster than that.
+    """
+
+    max_size = 1 << 15
+
+    @override
+    def connection_lost(self, exc: BaseException | None) -> None:
+        super().connection_lost(exc)
+        if exc is not None:
+            exc.__traceback__ = None
+        self._sslobj, self._extra, self._incoming, self._outgoing = None, {}, ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._ssl_buffer = self._ssl_buffer_view = None
+
+
+async def serve_tls(
+    listener: socket.socket, tls: ssl.SSLContext, make_protocol: Callable[[], asyncio.BaseProtocol]
+) -> asyncio.Server:
+    """Accept the connections of a `tcp_listener`, and give each to a new protocol after its TLS handshake."""
+    loop = asyncio.get_running_loop()
+
+    def begin_tls() -> SSLProtocol:
+        options: dict[str, Any] = {"waiter": None, "server_side": True, "ssl_handshake_timeout": HANDSHAKE_LIMIT_S}
+        return _TlsConnection(loop, make_protocol(), tls, **options)
+
+    return await loop.create_server(begin_tls, sock=listener, backlog=ACCEPT_BATCH)
+
+
+def with_streams(
+    serve: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]],
+) -> Callable[[], asyncio.BaseProtocol]:
+    """Return the argument of `serve_tls` that runs `serve` for each connection, as `asyncio.start_server` does."""
+    return lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), serve)
 
 
 def end_at_once(connection: asyncio.StreamWriter) -> None:

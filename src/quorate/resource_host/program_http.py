@@ -7,7 +7,9 @@ before it sends a body.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+import contextlib
+import select
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Final
 from urllib.parse import parse_qsl, unquote, urlsplit
 
@@ -16,6 +18,7 @@ import h11
 from quorate.model.problems import error
 from quorate.runtime.tasks import start_task
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, refusal
+from quorate.wire.request_body import receive_body
 
 READ_LIMIT_S: Final = 10.0
 HEAD_LIMIT_BYTES: Final = 8_192
@@ -47,7 +50,7 @@ async def serve_request(
         return
     # A program that waits for an answer may give up. Without this check, its connection would stay open.
     answering = start_task(answer(request), "answer", raises=Exception)
-    closing = start_task(reader.read(1), "end of the connection", raises=OSError)
+    closing = start_task(_until_left(writer), "end of the connection", raises=OSError)
     try:
         await asyncio.wait({answering, closing}, return_when=asyncio.FIRST_COMPLETED)
         if answering.done():
@@ -62,24 +65,38 @@ async def _read(
     http: h11.Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, from_root: bool
 ) -> ProgramRequest | None:
     """Return the request, or None if it is too large. Raises ConnectionError and RemoteProtocolError."""
-    head: h11.Request | None = None
-    body = bytearray()
-    while True:
-        event = http.next_event()
-        if event is h11.NEED_DATA:
+
+    async def next_event() -> object:
+        while (event := http.next_event()) is h11.NEED_DATA:
             if http.they_are_waiting_for_100_continue:
                 writer.write(http.send(h11.InformationalResponse(status_code=100, headers=[])) or b"")
             http.receive_data(await reader.read(HEAD_LIMIT_BYTES))
-        elif isinstance(event, h11.Request):
-            head = event
-        elif isinstance(event, h11.Data):
-            body += event.data
-            if len(body) > BODY_LIMIT_BYTES:
-                return None
-        elif isinstance(event, h11.EndOfMessage) and head is not None:
-            return _request(head, bytes(body), from_root=from_root)
-        else:
-            raise ConnectionResetError("the program has sent no request")
+        return event
+
+    async def parts() -> AsyncGenerator[bytes]:
+        while isinstance(event := await next_event(), h11.Data):  # h11 raises an error if the body ends too early
+            yield event.data
+
+    if not isinstance(head := await next_event(), h11.Request):
+        raise ConnectionResetError("the program has sent no request")
+    async with contextlib.aclosing(parts()) as received:
+        body = await receive_body(received, BODY_LIMIT_BYTES)
+    return None if body is None else _request(head, body, from_root=from_root)
+
+
+async def _until_left(writer: asyncio.StreamWriter) -> None:
+    """Return when the program has closed its connection. Some programs close only their sending side, and wait."""
+    loop, left = asyncio.get_running_loop(), asyncio.Event()
+    if writer.is_closing():
+        return
+    # asyncio closes its own descriptor after an error, and epoll would forget it.
+    with writer.get_extra_info("socket").dup() as connection, select.epoll() as hang_up:
+        hang_up.register(connection, select.EPOLLHUP)
+        loop.add_reader(hang_up, left.set)
+        try:
+            await left.wait()
+        finally:
+            loop.remove_reader(hang_up)
 
 
 def _request(head: h11.Request, body: bytes, *, from_root: bool) -> ProgramRequest:

@@ -46,7 +46,7 @@ from quorate.web.pages.nodes import node_page, node_rows
 from quorate.web.pages.overview import offline_by_request, overview
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
-from quorate.web.protection import SafeHeaders, comes_from_own_page, read_form
+from quorate.web.protection import LimitedBodies, SafeHeaders, comes_from_own_page, read_form
 from quorate.web.results import Results
 from quorate.web.screen import Screen
 from quorate.web.service import NotDone, Service, or_no_changes
@@ -129,7 +129,7 @@ class Console:
                 Route("/sign-out", self._page(self._signing_in.sign_out, changes=True), methods=["POST"]),
                 Mount("/static", static),
             ],
-            middleware=[Middleware(SafeHeaders)],
+            middleware=[Middleware(SafeHeaders), Middleware(LimitedBodies)],
         )
 
     def _dialog(self, path: str, answer: DialogPage) -> tuple[Route, Route]:

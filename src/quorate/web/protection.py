@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+from http import HTTPStatus
 from typing import Final
 from urllib.parse import parse_qsl
 
-from starlette.requests import Request
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from quorate.wire.request_body import receive_body
 
 HEADERS: Final = {
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "
@@ -36,12 +40,10 @@ async def comes_from_own_page(request: Request, session: str) -> bool:
 
 
 async def read_form(request: Request) -> dict[str, str]:
-    """Return the fields of a form. A form that is too long has no fields.
+    """Return the fields of a form.
 
     If a field was chosen several times, its values are joined with commas.
     """
-    if int(request.headers.get("content-length", MAX_FORM_BYTES + 1)) > MAX_FORM_BYTES:
-        return {}
     form = dict[str, str]()
     for name, value in parse_qsl((await request.body()).decode("utf-8", "replace"), keep_blank_values=True):
         form[name] = f"{form[name]},{value}" if name in form else value
@@ -54,6 +56,30 @@ def same_origin(request: Request) -> bool:
     if site is not None:
         return site == "same-origin"
     return request.headers.get("origin", "").partition("://")[2] == request.headers.get("host", "")
+
+
+class LimitedBodies:
+    """Receives the body of each request before any page sees it, and refuses a body that is too large."""
+
+    def __init__(self, app: ASGIApp) -> None:
+        self._app = app
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request."""
+        try:
+            body = await receive_body(Request(scope, receive).stream(), MAX_FORM_BYTES)
+        except ClientDisconnect:
+            return
+        if body is None:
+            text = f"The form is larger than {MAX_FORM_BYTES} bytes. Nothing was changed. Go back and shorten it."
+            await PlainTextResponse(text, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)(scope, receive, send)
+            return
+        unread: list[Message] = [{"type": "http.request", "body": body}]
+
+        async def receive_again() -> Message:
+            return unread.pop() if unread else await receive()
+
+        await self._app(scope, receive_again, send)
 
 
 class SafeHeaders:

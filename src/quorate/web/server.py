@@ -12,18 +12,21 @@ from pathlib import Path
 from typing import Final
 
 from uvicorn import Config, Server
-from uvicorn.protocols.http.h11_impl import H11Protocol
 
+from quorate.adapters.http_connection import TimedProtocol
 from quorate.runtime.overriding import override
 from quorate.web.app import Console
 from quorate.web.service import Service
 from quorate.wire.console_connection import browser_of
 
+MAX_REQUESTS: Final = 1000
+"""How many requests the console works on at a time. The service limits connections, but a request can outlive its
+connection."""
 STOP_LIMIT_S: Final = 2
 STOP_CHECK_INTERVAL_S: Final = 0.5
 
 
-class BrowserProtocol(H11Protocol):
+class BrowserProtocol(TimedProtocol):
     """Handles the requests of one browser, whose address the service tells."""
 
     @override
@@ -46,23 +49,28 @@ class QuietServer(Server):
             await asyncio.sleep(STOP_CHECK_INTERVAL_S)
 
 
+def console_config(console: Console, own_socket: Path) -> Config:
+    """Return the settings of the server."""
+    return Config(
+        console.app(),
+        uds=str(own_socket),
+        http=BrowserProtocol,
+        lifespan="off",
+        ws="none",
+        access_log=False,
+        server_header=False,
+        date_header=False,
+        proxy_headers=False,
+        limit_concurrency=MAX_REQUESTS,
+        timeout_graceful_shutdown=STOP_LIMIT_S,
+    )
+
+
 async def serve(service_socket: Path, own_socket: Path) -> None:
     """Answer browsers until the process is asked to stop."""
     async with Service(service_socket) as service:
         console = Console(service)
-        config = Config(
-            console.app(),
-            uds=str(own_socket),
-            http=BrowserProtocol,
-            lifespan="off",
-            ws="none",
-            access_log=False,
-            server_header=False,
-            date_header=False,
-            proxy_headers=False,
-            timeout_graceful_shutdown=STOP_LIMIT_S,
-        )
-        await QuietServer(config).serve()
+        await QuietServer(console_config(console, own_socket)).serve()
         await console.stop()
 
 

@@ -98,7 +98,7 @@ async def ended(reader: asyncio.StreamReader) -> None:
 async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(witness_host, "HANDSHAKE_LIMIT_S", 0.1)
+    monkeypatch.setattr("quorate.api.strangers.HANDSHAKE_LIMIT_S", 0.1)
     async with connections(joined(tmp_path), 1) as (reader,):
         await ended(reader)
 
@@ -106,7 +106,7 @@ async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
 async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(witness_host, "HANDSHAKE_LIMIT_S", 60.0)
+    monkeypatch.setattr("quorate.api.strangers.HANDSHAKE_LIMIT_S", 60.0)
     async with connections(joined(tmp_path), MAX_UNIDENTIFIED_PER_SOURCE + 1) as readers:
         await ended(readers[0])
         assert not any(reader.at_eof() for reader in readers[1:])

@@ -1,6 +1,6 @@
 """A client for the API of etcd v3, with one typed method for each call that Quorate uses.
 
-The caller gives the endpoints, with the node's own member first. An endpoint that failed is asked last for `AVOID_S`. A
+The caller gives the endpoints, with the node's own member first. An endpoint that failed is asked last for a while. A
 call that may be repeated asks all endpoints in turn until its time is over. A call that may not be repeated asks each
 endpoint at most once. Such a call goes on to the next endpoint only if the failure proves that nothing was executed
 (`errors`).
@@ -18,7 +18,15 @@ from collections.abc import AsyncGenerator, Iterable, Sequence
 from types import TracebackType
 from typing import Literal, Self
 
-from quorate.adapters.etcd.connections import Connections, describe_error, frame, head, problem_of, take_message
+from quorate.adapters.etcd.connections import (
+    CONNECT_S,
+    Connections,
+    describe_error,
+    frame,
+    head,
+    problem_of,
+    take_message,
+)
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import (
@@ -55,16 +63,6 @@ The transaction has no conditions, so etcd takes its empty branch. Because the o
 proposes the transaction to all members.
 """
 
-ATTEMPT_S = 0.4
-"""The time limit for one attempt of a call that may be repeated, if another endpoint is left, in seconds.
-
-The limit is longer than a usual election (0.27 s). So such a call waits for a new leader, and does not change the
-endpoint.
-"""
-
-AVOID_S = 1.0
-"""The time for which an endpoint that has failed is asked after all others, in seconds."""
-
 RETRY_PAUSE_S = 0.02
 """The pause between two rounds over all endpoints, in seconds. Without a pause, refused connections would cause a busy
 loop."""
@@ -84,9 +82,14 @@ class EtcdClient:
     Call `aclose` after use, or use the client as an asynchronous context manager. `endpoints` are URLs, the preferred
     one first. `tls` contains this node's certificate and the authority to trust, and is required for https. Every
     method may raise each kind of EtcdError, unless the description of the method says otherwise.
+
+    `connect_s` is `connect_limit_s` of the cluster's profile. The other limits that depend on the distance of the
+    members follow from it.
     """
 
-    def __init__(self, endpoints: Sequence[str], *, tls: ssl.SSLContext | None = None) -> None:
+    def __init__(
+        self, endpoints: Sequence[str], *, tls: ssl.SSLContext | None = None, connect_s: float = CONNECT_S
+    ) -> None:
         if tls is None and any(endpoint.startswith("https:") for endpoint in endpoints):
             raise ValueError("https endpoints need a TLS context")
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
@@ -95,7 +98,14 @@ class EtcdClient:
         self._waits: dict[asyncio.Timeout, str] = {}
         """The endpoint of each watch that waits for its next message, by the time limit with which the wait can end."""
         self.tls = tls
-        self._connections = Connections(tls)
+        self._connections, self._connect_s = Connections(tls, connect_s), connect_s
+        self._attempt_s = 1.6 * connect_s
+        """The time limit for one attempt of a call that may be repeated, if another endpoint is left.
+
+        The limit is longer than an election. So such a call waits for a new leader, and does not change the endpoint.
+        """
+        self.brief_s = 4 * connect_s
+        """The time limit for a small question on a new connection. A failed endpoint is asked last for this time."""
 
     async def __aenter__(self) -> Self:
         return self
@@ -114,7 +124,7 @@ class EtcdClient:
 
         The present connections are closed, and their requests end with an error.
         """
-        former, self._connections, self.tls = self._connections, Connections(tls), tls
+        former, self._connections, self.tls = self._connections, Connections(tls, self._connect_s), tls
         former.close()
 
     def endpoints_by_preference(self) -> tuple[str, ...]:
@@ -145,18 +155,18 @@ class EtcdClient:
         return endpoint in self._doubtful and not self._doubtful.issuperset(self._endpoints)
 
     def avoid(self, endpoint: str) -> None:
-        """Ask this endpoint after all others for the next `AVOID_S` seconds."""
-        self._avoid_until[endpoint] = asyncio.get_running_loop().time() + AVOID_S
+        """Ask this endpoint after all others for the next `brief_s` seconds."""
+        self._avoid_until[endpoint] = asyncio.get_running_loop().time() + self.brief_s
 
     # Keys
 
     async def txn(
-        self, request: TxnRequest, *, timeout_s: float, repeatable: bool, attempt_s: float = ATTEMPT_S
+        self, request: TxnRequest, *, timeout_s: float, repeatable: bool, attempt_s: float = 0.0
     ) -> TxnResponse:
         """Execute one transaction.
 
-        `repeatable` is True if a second execution does no harm. A repeatable transaction waits at most `attempt_s` for
-        each endpoint.
+        `repeatable` is True if a second execution does no harm. A repeatable transaction waits for each endpoint only
+        a part of its time; `attempt_s` can make this part longer.
         """
         return await self._ask(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s
@@ -206,9 +216,11 @@ class EtcdClient:
 
     # Members and maintenance
 
-    async def status(self, endpoint: str, *, timeout_s: float = 1.0) -> Status:
+    async def status(self, endpoint: str, *, timeout_s: float | None = None) -> Status:
         """Return the status that one member reports about itself. A member without a leader answers, too."""
-        return await self._post(endpoint, "Maintenance/Status", Empty(), Status, timeout_s, with_leader=False)
+        return await self._post(
+            endpoint, "Maintenance/Status", Empty(), Status, timeout_s or self.brief_s, with_leader=False
+        )
 
     async def digest(self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_S) -> str:
         """Return a checksum of all keys with a prefix, from the member's own copy at one revision."""
@@ -218,9 +230,9 @@ class EtcdClient:
         answer = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
         return await in_thread(_digest, answer)
 
-    async def metrics(self, endpoint: str, *, timeout_s: float = 1.0) -> str:
+    async def metrics(self, endpoint: str, *, timeout_s: float | None = None) -> str:
         """Return the metrics of the member at that endpoint as text."""
-        return await self._connections.get(endpoint, "/metrics", timeout_s)
+        return await self._connections.get(endpoint, "/metrics", timeout_s or self.brief_s)
 
     async def members(self, *, timeout_s: float = ADMIN_S) -> tuple[Member, ...]:
         """Return all members of the cluster database.
@@ -305,7 +317,7 @@ class EtcdClient:
         *,
         timeout_s: float,
         repeatable: bool,
-        attempt_s: float = ATTEMPT_S,
+        attempt_s: float = 0.0,
     ) -> AnyMessage:
         now = asyncio.get_running_loop().time
         deadline = now() + timeout_s
@@ -316,7 +328,9 @@ class EtcdClient:
                 left_s = deadline - now()
                 if left_s <= 0:
                     raise last
-                attempt_limit_s = min(left_s, attempt_s) if repeatable and len(order) > 1 else left_s
+                attempt_limit_s = (
+                    min(left_s, max(attempt_s, self._attempt_s)) if repeatable and len(order) > 1 else left_s
+                )
                 try:
                     return await self._post(endpoint, call, request, kind, attempt_limit_s)
                 except EtcdError as error:

@@ -7,6 +7,7 @@ delays another request. A request whose caller gives up ends with its connection
 from __future__ import annotations
 
 import asyncio
+import math
 import ssl
 from collections.abc import Mapping
 from functools import lru_cache
@@ -16,8 +17,7 @@ from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection, Headers
 
 CONNECT_S = 0.25
-"""The time limit for making one connection, handshake included, in seconds. The peers are at most as far away as
-another site."""
+"""The time limit for making one connection, handshake included, in seconds, if no profile says another one."""
 
 KEEP_S = 60.0
 """The time after which an unused connection is closed, in seconds."""
@@ -29,8 +29,8 @@ _PREFIX_BYTES = 5
 class Connections:
     """The connections of one client. With `tls`, each member must have a certificate of the trusted authority."""
 
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
-        self._tls = tls
+    def __init__(self, tls: ssl.SSLContext | None, connect_s: float = CONNECT_S) -> None:
+        self._tls, self._connect_s = tls, connect_s
         self._is_closed = False
         self._used = set[Connection]()
         self._unused: list[tuple[float, str, Connection]] = []
@@ -45,7 +45,7 @@ class Connections:
             connection.close()
         self._unused.clear()
 
-    async def take(self, endpoint: str, limit_s: float = CONNECT_S) -> Connection:
+    async def take(self, endpoint: str, limit_s: float = math.inf) -> Connection:
         """Return a connection to an endpoint for one request. Raises NotSent. Pass the connection to `give_back`."""
         for number in range(len(self._unused) - 1, -1, -1):
             _, other, connection = self._unused[number]
@@ -54,10 +54,11 @@ class Connections:
                 if connection.is_free:
                     self._used.add(connection)
                     return connection
+                connection.close()
         address = urlsplit(endpoint)
         tls = self._tls if address.scheme == "https" else None
         try:
-            async with asyncio.timeout(min(limit_s, CONNECT_S)):
+            async with asyncio.timeout(min(limit_s, self._connect_s)):
                 connection = await Connection.open(address.hostname or "", address.port or 0, tls)
         except OSError as error:  # also a TLS error, and the end of the time
             raise NotSent(describe_error(error)) from error

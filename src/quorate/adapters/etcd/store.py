@@ -18,7 +18,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 
-from quorate.adapters.etcd.client import ATTEMPT_S, RETRY_PAUSE_S, EtcdClient
+from quorate.adapters.etcd.client import RETRY_PAUSE_S, EtcdClient
 from quorate.adapters.etcd.errors import EtcdError, Refused
 from quorate.adapters.etcd.messages import (
     Compare,
@@ -96,9 +96,9 @@ class EtcdStore:
             failure=(_NEVER_WRITTEN,),
         )
         try:
-            # A large answer takes longer than ATTEMPT_S. If the caller sets a longer time-out, each endpoint gets more
+            # A large answer takes longer than usual. If the caller sets a longer time-out, each endpoint gets more
             # time.
-            attempt_s = max(ATTEMPT_S, ATTEMPT_FRACTION * timeout_s)
+            attempt_s = ATTEMPT_FRACTION * timeout_s
             answer = await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s)
         except EtcdError as error:
             raise _store_error(error, default_error=StoreUnavailable) from error

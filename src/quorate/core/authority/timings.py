@@ -100,6 +100,14 @@ class Timings:
         return 1.2 * self.store_election_s + 0.02
 
     @property
+    def connect_limit_s(self) -> float:
+        """max(250 ms, 0.9 x election): how long a connection to a database member may take, with its TLS handshake.
+
+        This is less than one read may take, so that a silent member leaves time for the next one.
+        """
+        return max(0.25, 0.9 * self.store_election_s)
+
+    @property
     def takeover_bound_s(self) -> float:
         """max(suspicion time, 2 x election) + declaration wait: the published takeover bound (design §4).
 

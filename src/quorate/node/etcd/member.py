@@ -212,7 +212,7 @@ class LocalMember:
     async def _advance(self, known: Known[NodeSpec]) -> str:
         """Do the next step on the way to this node's vote. Return why there is nothing to do, or ""."""
         spec = known.record
-        members = await self._etcd_client.members(timeout_s=1.0)
+        members = await self._etcd_client.members(timeout_s=self._etcd_client.brief_s)
         url = f"https://{self._peer(spec)}"
         mine = next((m for m in members if url in m.peerURLs), None)
         self._missed = self._missed + 1 if mine is None else 0

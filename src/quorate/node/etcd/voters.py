@@ -64,7 +64,7 @@ class VoterTask:
             if known == checked and not (busy and self._unfinished()) and not is_due:
                 continue
             try:
-                members = await context.etcd_client.members(timeout_s=1.0)
+                members = await context.etcd_client.members(timeout_s=context.etcd_client.brief_s)
                 context.store_members = members
                 step = votes.next_vote_step(self.vote_state(members)) if context.leads() else None
                 if step is not None:

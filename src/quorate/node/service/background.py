@@ -137,7 +137,10 @@ class BackgroundTasks:
     async def _is_listed(self, member: str) -> bool:
         """Return True if the database has a member with the given id. Raises StoreError."""
         try:
-            return any(f"{one.id:x}" == member for one in await self._context.etcd_client.members(timeout_s=1.0))
+            return any(
+                f"{one.id:x}" == member
+                for one in await self._context.etcd_client.members(timeout_s=self._context.etcd_client.brief_s)
+            )
         except EtcdError as problem:
             raise StoreUnavailable(str(problem)) from problem
 

@@ -202,7 +202,7 @@ def main() -> int:
                 "service start", detail=problem.what, code=problem.code, where=problem.where, remedy=problem.remedy
             )
         return 4
-    gc.freeze()  # later garbage collections check only newer objects, so they are quick (`api.strangers`)
+    gc.freeze()  # later garbage collections check only newer objects, so they are quick
     with contextlib.suppress(asyncio.CancelledError):
         asyncio.run(service.run())
     return 0

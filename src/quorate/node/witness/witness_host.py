@@ -23,7 +23,13 @@ from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
-from quorate.api.strangers import ACCEPT_BATCH, HANDSHAKE_LIMIT_S, UnidentifiedConnections, end_at_once, tcp_listener
+from quorate.api.strangers import (
+    UnidentifiedConnections,
+    end_at_once,
+    serve_tls,
+    tcp_listener,
+    with_streams,
+)
 from quorate.client.errors import CallFailed
 from quorate.client.first_request import post_once
 from quorate.client.known_servers import KnownServers
@@ -281,13 +287,7 @@ class WitnessedCluster:
         server: asyncio.Server | None = None
         try:
             listener = tcp_listener(self._record.address, self._record.peer_port, strangers)
-            server = await asyncio.start_server(
-                serve,
-                sock=listener,
-                backlog=ACCEPT_BATCH,
-                ssl=context,
-                ssl_handshake_timeout=HANDSHAKE_LIMIT_S,
-            )
+            server = await serve_tls(listener, context, with_streams(serve))
         except OSError as problem:  # the next server tries to listen again
             self._log_once(f"cannot listen on {self._record.address}:{self._record.peer_port}: {problem}")
         try:

@@ -1,0 +1,52 @@
+"""The server's side of an HTTP connection, for the REST API and the console."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+import h11
+from uvicorn.protocols.http.h11_impl import H11Protocol
+
+from quorate.runtime.overriding import override
+
+
+class TimedProtocol(H11Protocol):
+    """Ends a connection whose request does not arrive in time. uvicorn waits for a head or a body without a limit."""
+
+    request_limit_s = 20.0
+    """The longest time until a request is complete: from the connection, or from the last answer. The answer can take
+    any time."""
+    _deadline: asyncio.TimerHandle | None = None
+
+    @override
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Begin to wait for the first request."""
+        assert isinstance(transport, asyncio.Transport)
+        super().connection_made(transport)
+        self._set_deadline(is_receiving=True)
+
+    @override
+    def handle_events(self) -> None:
+        """Handle what has arrived. uvicorn also calls this after each answer."""
+        super().handle_events()
+        self._set_deadline(is_receiving=self.conn.their_state in {h11.IDLE, h11.SEND_BODY})
+
+    @override
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Let nothing refer to this connection any more, so that its memory is free at once."""
+        super().connection_lost(exc)
+        self._set_deadline(is_receiving=False)
+        self._unset_keepalive_if_required()
+        self.cycle = None  # type: ignore[assignment]
+
+    def _set_deadline(self, *, is_receiving: bool) -> None:
+        if is_receiving and self._deadline is None:
+            self._deadline = self.loop.call_later(self.request_limit_s, self._end)
+        elif not is_receiving and self._deadline is not None:
+            self._deadline.cancel()
+            self._deadline = None
+
+    def _end(self) -> None:
+        with contextlib.suppress(AttributeError):  # Python 3.11.2 raises it if a connection with TLS was closed twice
+            self.transport.abort()
