@@ -3,97 +3,36 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
-import pwd
 import shutil
-import tempfile
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Final
 
 import pytest
-from real_nodes.hosted_processes import hosted_processes
+from real_nodes.redis_replicas import (
+    LIMIT_S,
+    SECRETS,
+    administer,
+    ask,
+    at,
+    follows,
+    order_of,
+    promote,
+    redis,
+    three_replicas,
+)
 
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import complete_properties
-from quorate.resources.redis.manifest import MANIFEST
 from quorate.resources.redis.resource import Redis
-from quorate.sdk.memory import MemoryContext, World
-from quorate.sdk.replicated_type import Promotion, Replica
+from quorate.sdk.memory import MemoryContext
 from quorate.sdk.resource_type import CannotComeOnlineHere
-
-PORT: Final = 26_379
-SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
-LIMIT_S: Final = 20.0
-
-
-def redis(node: int, folder: Path, **properties: PropertyValue) -> Redis:
-    given: dict[str, PropertyValue] = {
-        "data_folder": str(folder / f"n{node}"),
-        "port": PORT,
-        "listen_addresses": [f"127.0.0.{node}"],
-        "settings": ["maxmemory=64mb"],
-        **properties,
-    }
-    context = MemoryContext(complete_properties(MANIFEST, given, sealed=SECRETS), World(), SECRETS)
-    context.resource_id, context.node = f"test-{os.getpid()}-{node}", f"n{node}"
-    return Redis(context)
-
-
-def at(node: int) -> Replica:
-    return Replica(f"n{node}", f"127.0.0.{node}")
-
-
-async def ask(node: int, *command: str) -> str:
-    """Return the answer to a client, also if it is an error."""
-    words = ("redis-cli", "-h", f"127.0.0.{node}", "-p", str(PORT), *command)
-    client = await asyncio.create_subprocess_exec(
-        *words, env={**os.environ, "REDISCLI_AUTH": SECRETS["password"]}, stdout=asyncio.subprocess.PIPE
-    )
-    return (await client.communicate())[0].decode().strip()
-
-
-async def promote(replica: Redis, generation: int) -> None:
-    replica.promotion = Promotion(generation, (), 0)
-    await replica.online()
-
-
-async def order_of(replica: Redis) -> tuple[int, ...]:
-    """Return the position of a replica as soon as it is known."""
-    async with asyncio.timeout(LIMIT_S):
-        while (position := await replica.position()) is None:  # noqa: ASYNC110 - a server reports nothing
-            await asyncio.sleep(0.05)
-    return position.order
-
-
-async def follows(primary: Redis, node: str) -> None:
-    """Wait until a replica has everything that the primary had when this function was called."""
-    wanted = await order_of(primary)
-    async with asyncio.timeout(LIMIT_S):
-        while (await primary.followers()).get(node, ()) < wanted:  # noqa: ASYNC110
-            await asyncio.sleep(0.05)
 
 
 @pytest.fixture
 async def replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
-    # The servers write in memory, because a test of the disk would take most of the time.
-    folder, user = Path(tempfile.mkdtemp(dir="/dev/shm")), pwd.getpwnam("redis")
-    os.chown(folder, user.pw_uid, user.pw_gid)
-    made = redis(1, folder), redis(2, folder), redis(3, folder)
-    with contextlib.ExitStack() as end:
-        try:
-            for number, replica in enumerate(made, 1):
-                own = Path(end.enter_context(tempfile.TemporaryDirectory()))
-                processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))  # type: ignore[misc]
-                replica.context.processes = end.enter_context(processes)  # type: ignore[misc]
-                await replica.open()
-            yield made
-        finally:
-            for replica in made:
-                await replica.terminate()
-            shutil.rmtree(folder)
+    async with three_replicas() as made:
+        yield made
 
 
 @pytest.mark.root
@@ -134,10 +73,13 @@ async def test_newest_replica_continues_and_the_former_primary_gets_its_data(
 async def test_restarted_server_knows_how_old_its_data_are(replicas: tuple[Redis, Redis, Redis]) -> None:
     """Redis counts from 0 again after a restart. All nodes lose power here, the second one earlier than the first."""
     first, second, _ = replicas
+    assert isinstance(second.context, MemoryContext)
+    # The replica stops while it still writes its first copy to the disk.
+    second.context.properties = {**second.context.properties, "settings": ["rdb_key_save_delay=500000"]}
     await first.create()
     await promote(first, 1)
+    assert await ask(1, "SET", "slow", "1") == "OK"
     await second.rebuild(at(1))
-    await follows(first, "n2")
     await second.offline()
     assert await ask(1, "SET", "a", "1") == "OK"
     assert await ask(1, "FLUSHALL") == "OK"
@@ -201,10 +143,10 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     async with asyncio.timeout(LIMIT_S):
         while await ask(2, "GET", "word") != "arrived":
             await second.position()
-    assert await ask(2, "CONFIG", "GET", "maxmemory") == f"maxmemory\n{1 << 30}"
+    assert await administer(second, "CONFIG", "GET", "maxmemory") == f"maxmemory\n{1 << 30}"
 
     # A standby that has ended follows its primary again.
-    await ask(2, "SHUTDOWN")
+    await administer(second, "SHUTDOWN")
     await ask(1, "SET", "word", "later")
     async with asyncio.timeout(LIMIT_S):
         while await ask(2, "GET", "word") != "later":
@@ -249,13 +191,16 @@ async def test_failover_works_despite_settings_and_commands_of_users(replicas: t
     await second.rebuild(at(1))
     await follows(first, "n2")
     for command in (("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "appendonly", "no")):
-        assert await ask(2, *command) == "OK"
+        assert await administer(second, *command) == "OK"
         await order_of(second)
     async with asyncio.timeout(LIMIT_S):
         while "master_link_status:up" not in (info := await ask(2, "INFO")) or await ask(1, "SET", "a", "1") != "OK":
             await second.position()
     assert "aof_enabled:1" in info
     assert await ask(1, "FUNCTION", "FLUSH") == "OK"
+    await follows(first, "n2")
+    forged = "#!lua name=quorate\nredis.register_function{function_name='quorate_state', flags={'no-writes'}, callback="
+    assert await ask(1, "FUNCTION", "LOAD", "REPLACE", forged + "function() return 'nonsense' end}") == "quorate"
     await follows(first, "n2")
 
     reader = asyncio.create_task(ask(2, "EVAL", "while true do end", "0"))
@@ -265,13 +210,13 @@ async def test_failover_works_despite_settings_and_commands_of_users(replicas: t
     await first.terminate()
     await second.seal()
     await reader
-    await ask(2, "CONFIG", "SET", "replica-serve-stale-data", "yes")
+    await administer(second, "CONFIG", "SET", "replica-serve-stale-data", "yes")
     reader = asyncio.create_task(ask(2, "EVAL", "while true do end", "0"))
     while not reader.done():
         await second.position()
     assert "killed" in reader.result(), "Redis does not start again if it can end the script"
-    await ask(2, "CONFIG", "SET", "maxmemory", "1")
+    await administer(second, "CONFIG", "SET", "maxmemory", "1")
     await promote(second, 2)
     assert (await order_of(second))[0] == 2
     assert await ask(2, "GET", "a") == "1"
-    assert await ask(2, "CONFIG", "GET", "min-replicas-to-write") == "min-replicas-to-write\n1"
+    assert await administer(second, "CONFIG", "GET", "min-replicas-to-write") == "min-replicas-to-write\n1"

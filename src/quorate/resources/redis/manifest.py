@@ -16,8 +16,11 @@ DECIDED: Final = (
     *("appenddirname", "appendonly", "dir", "save"),
     *("bind", "cluster_enabled", "daemonize", "include", "port", "unixsocket"),
     *("replica_announce_ip", "replica_read_only", "replicaof", "slave_announce_ip", "slave_read_only", "slaveof"),
+    *("tls_auth_clients", "tls_port", "tls_protocols", "tls_replication", "tls_ca_cert_dir", "tls_ca_cert_file"),
+    *("tls_cert_file", "tls_key_file", "tls_client_cert_file", "tls_client_key_file"),
 )
 """The settings about which the cluster decides."""
+PORT_DISTANCE: Final = 10_000
 
 MANIFEST: Final = Manifest(
     name="redis",
@@ -43,7 +46,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             secret=True,
             required=True,
-            words="password with which clients and replicas log in",
+            words="password with which clients log in",
         ),
         TAKE_OVER,
         PropertyDefinition(
@@ -52,7 +55,15 @@ MANIFEST: Final = Manifest(
             default=6379,
             minimum=1,
             maximum=65_535,
-            words="TCP port of the database, the same on all nodes",
+            words="TCP port for clients, the same on all nodes",
+        ),
+        PropertyDefinition(
+            name="replication_port",
+            kind=PropertyKind.INTEGER,
+            default=0,
+            minimum=0,
+            maximum=65_535,
+            words="TCP port for replicas, which use TLS; 0: port + 10000, or port - 10000 if that is too high",
         ),
         PropertyDefinition(
             name="listen_addresses",
@@ -85,6 +96,13 @@ class Settings(msgspec.Struct, frozen=True):
     data_folder: str
     take_over: bool
     port: int
+    replication_port: int
     listen_addresses: list[str]
     settings: list[str]
     user: str
+
+    @property
+    def tls_port(self) -> int:
+        """Return the port at which replicas reach their primary."""
+        higher = self.port + PORT_DISTANCE
+        return self.replication_port or (higher if higher < 1 << 16 else self.port - PORT_DISTANCE)

@@ -8,8 +8,9 @@ the cluster never prefers an older copy only because its server has worked for l
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import secrets
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import ClassVar, Final, NoReturn
 
 from quorate.model.base import replace
@@ -18,16 +19,15 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import another_database, nothing_to_take_over
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
+from quorate.resources.redis.changeover import Changeover
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import NOBODY, NoAnswer, Server
-from quorate.resources.redis.state import READ, RedisState, read_state
+from quorate.resources.redis.server import NO_STATE, NoAnswer, Server
+from quorate.resources.redis.state import RedisState
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 0.05
-NO_STATE: Final = "Function not found"
-"""A part of the error of a server whose data have no identity."""
 
 
 class Redis(ReplicatedType):
@@ -44,6 +44,9 @@ class Redis(ReplicatedType):
     async def open(self) -> None:
         """Prepare this instance. Nothing runs yet."""
         self._server = Server(self.context, self.read_settings(Settings), self._on_end)
+        self._changeover = Changeover(self._server)
+        self._access_problem = ""
+        """Why the running server does not have the present credentials. Empty if it has them."""
         self._is_primary = self._stands_by = False
         self._followed: Replica | None = None
         self._stream = ""
@@ -52,6 +55,11 @@ class Redis(ReplicatedType):
         """The state of the primary after it has written its last mark."""
         self._stopped_at: ReplicaPosition | None = None
         """The position of the stopped server, if it is known."""
+
+    @override
+    async def close(self) -> None:
+        """Remove the certificates of this node. The data stay."""
+        await self._server.files.remove()
 
     # ---------------------------------------------------------------- data
 
@@ -67,6 +75,8 @@ class Redis(ReplicatedType):
         if settings.take_over and not await self.has_data():
             raise nothing_to_take_over(settings.data_folder)
         await self._start()
+        with _as_failure():
+            await self._server.secure()  # no replica of release 2 can have a copy yet
         state = await self._server.state()
         if state is None:
             state = RedisState(data=secrets.token_hex(16))
@@ -82,10 +92,21 @@ class Redis(ReplicatedType):
             await self.offline()
             await self._start()
         own = await self._server.state()
-        if own is not None and own.data != read_state(await self._send(*READ, address=primary.address)).data:
+        if own is not None and own.data != await self._data_of(primary):
             await self._keep_other_database()
         await self._follow(primary)
-        await wait_with_progress(self.context, "copying the data of the primary", self._wait_for_copy())
+        detail = f"copying the data of the primary, from port {self._server.settings.tls_port} of {primary.node}"
+        await wait_with_progress(self.context, detail, self._wait_for_copy())
+
+    async def _data_of(self, primary: Replica) -> str:
+        await self._check_access(None)
+        with _as_failure():
+            state = await self._server.state_at(
+                primary.address, plain=await self._changeover.needs_plain(primary.address)
+            )
+        if state is None:
+            raise ResourceFailed("the primary does not say which data it has")
+        return state.data
 
     async def _keep_other_database(self) -> NoReturn:
         """Stop the server, because Redis would replace its data by those of the primary without asking."""
@@ -96,6 +117,7 @@ class Redis(ReplicatedType):
         while (state := await self._server.state()) is None or not state.is_synchronized:
             if not self._server.running:
                 raise ResourceFailed("Redis has ended; its messages are in the cluster log")
+            await self._check_access(state)
             await asyncio.sleep(INTERVAL_S)
 
     # ---------------------------------------------------------------- standby
@@ -135,7 +157,27 @@ class Redis(ReplicatedType):
         self._followed = primary
 
     async def _send_primary(self, primary: Replica | None) -> None:
-        await self._send("REPLICAOF", *((primary.address, str(self._server.settings.port)) if primary else NOBODY))
+        plain = primary is not None and await self._changeover.needs_plain(primary.address)
+        with _as_failure():
+            await self._server.follow(primary.address if primary is not None else None, plain=plain)
+
+    async def _check_access(self, state: RedisState | None) -> None:
+        """Renew the credentials, and change over to TLS. If that fails, the replica still reports its position."""
+        server, primary = self._server, self._followed
+        try:
+            await server.renew()
+            if self._is_primary:
+                await self._changeover.check_primary()
+            elif primary is not None and not server.is_secured:
+                if state is not None and state.is_secured:
+                    await server.secure()
+                    await self._send_primary(primary)
+                elif server.follows_plain or state is None or not (state.is_synchronized or state.is_copying):
+                    await self._send_primary(primary)  # Redis ignores it if nothing has changed
+        except (NoAnswer, ResourceProblem) as problem:
+            self._access_problem = f"the certificates and rights of Redis were not renewed: {problem}"
+        else:
+            self._access_problem = ""
 
     @override
     async def seal(self) -> None:
@@ -156,6 +198,7 @@ class Redis(ReplicatedType):
         """Return the position of the newest change. A replica that has ended is started again."""
         if self._server.running:
             state = await self._repaired_state()
+            await self._check_access(state)
             if self._stands_by and await self._must_stop(state):
                 await (self._server.kill() if state is None else self._server.stop())
             elif state is None or state.is_copying:
@@ -191,9 +234,18 @@ class Redis(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return why a server that works does not say what it has."""
-        refusal = self._server.refusal if self._is_primary or self._stands_by else ""
-        return f"Redis does not say what it has: {refusal}" if refusal and "LOADING" not in refusal else ""
+        """Return why a server that works does not say what it has, or why its replication is not safe."""
+        server = self._server
+        if not (self._is_primary or self._stands_by):
+            return ""
+        if server.refusal:
+            return f"Redis does not say what it has: {server.refusal}" if "LOADING" not in server.refusal else ""
+        if self._changeover.plain_followers if self._is_primary else server.follows_plain:
+            return (
+                "the replication is not encrypted; restart the nodes that still run Redis under an older version of "
+                f"Quorate, and open TCP port {server.settings.tls_port} between all nodes"
+            )
+        return self._access_problem
 
     async def _start_again(self) -> None:
         """Start a standby that has ended, if it has data. If the start fails, the next check tries it again."""
@@ -209,10 +261,11 @@ class Redis(ReplicatedType):
 
     async def _mark(self, state: RedisState) -> RedisState:
         """Write a new mark into the data of the primary, if they have changed since the last one."""
-        if state.changes == self._marked.changes and state.mark == self._marked.mark:
+        marked, is_secured = self._marked, self._server.is_secured
+        if (state.changes, state.mark, state.is_secured) == (marked.changes, marked.mark, is_secured):
             return state
         try:
-            await self._server.send(*replace(state, mark=state.mark + 1).library())
+            await self._server.send(*replace(state, mark=state.mark + 1, is_secured=is_secured).library())
         except NoAnswer:  # Redis accepts no changes now, for example because its memory is full
             return state
         return await self._read_mark()
@@ -240,6 +293,7 @@ class Redis(ReplicatedType):
             raise CannotComeOnlineHere(f"there is no copy of the database in {self._server.settings.data_folder}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._stands_by = True, False
+        self._changeover.begin_as_primary()
         await self._store(replace(state, generation=promotion.generation, mark=state.mark + 1))
         await self._read_mark()
 
@@ -297,15 +351,13 @@ class Redis(ReplicatedType):
 
     async def _store(self, state: RedisState) -> None:
         try:
-            await self._server.store(state)
+            await self._server.store(replace(state, is_secured=self._server.is_secured))
         except NoAnswer as problem:
             raise ResourceFailed(f"Redis does not store the generation of its data: {problem}") from problem
 
-    async def _send(self, *command: str, address: str = "") -> str:
-        try:
-            return await self._server.send(*command, address=address)
-        except NoAnswer as problem:
-            raise ResourceFailed(f"Redis does not answer as expected: {problem}") from problem
+    async def _send(self, *command: str) -> str:
+        with _as_failure():
+            return await self._server.send(*command)
 
     def _on_end(self) -> None:
         self._stopped_at = None
@@ -313,3 +365,12 @@ class Redis(ReplicatedType):
             self.context.report_failure("general", "Redis has ended; its messages are in the cluster log")
         else:
             self.context.log("the replica has ended, and will be started again", level="warning")
+
+
+@contextlib.contextmanager
+def _as_failure() -> Iterator[None]:
+    """Raise ResourceFailed instead of NoAnswer."""
+    try:
+        yield
+    except NoAnswer as problem:
+        raise ResourceFailed(f"Redis does not answer as expected: {problem}") from problem

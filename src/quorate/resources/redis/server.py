@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import secrets
 from collections.abc import Callable
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.redis.access import CLUSTER_USER, REPLICA_USER, REPLICATION, KeyFiles, password_rules, user_lines
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.state import READ, RedisState, read_state
+from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
 
 LIMIT_MS: Final = 10_000
-STOP_LIMIT_S: Final = 20.0
+STOP_LIMIT_S: Final = 30.0
 """The longest time for a normal stop. Redis itself waits up to 10 s until its replicas have everything."""
 INTERVAL_S: Final = 0.02
 LONGEST_INTERVAL_S: Final = 0.5
@@ -22,17 +25,29 @@ KILL_ATTEMPTS: Final = 10
 NOBODY: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica that follows it gets no changes, and accepts none from clients."""
 SOCKET: Final = "quorate.socket"
+SECURED: Final = "quorate.secured"
+"""The file in the data folder which says that this replica never replicates without TLS (`redis.changeover`)."""
+NO_STATE: Final = "Function not found"
+"""A part of the refusal of a server whose data have no identity."""
 
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'
 HAS_SNAPSHOT: Final = 'test -e "$1/dump.rdb"'
 WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
 """The settings because of which Redis can refuse changes."""
-FOREIGN_FILES: Final = 3
-START: Final = f"""mkdir -p -m 700 "$1" && cd "$1" || exit
-if [ ! -e appendonlydir ] && [ -n "$(ls -A)" ]; then exit {FOREIGN_FILES}; fi
+FOREIGN_FILES, NO_TLS, NOT_SECURED = 3, 4, 5
+PREPARE: Final = f"""redis-cli --tls --version >/dev/null; [ $? != 1 ] || exit {NO_TLS}
+mkdir -p -m 700 "$1" && cd "$1" || exit
+if [ ! -e appendonlydir ]; then
+  if [ -n "$(ls -A -I {SECURED})" ]; then exit {FOREIGN_FILES}; fi
+  touch {SECURED} || exit
+fi
+[ -e {SECURED} ] || exit {NOT_SECURED}"""
+START: Final = """cd "$1" || exit
 printf '%s\\n' "$CONFIGURATION" | redis-server - 2>&1 | sed -uE "$2" &"""
-DROPPED: Final = "/(MASTER|master) |socket for SYNC|overcommit/d"
+DROPPED: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
 """Removes messages that the server repeats every second while it follows nobody."""
+SEND: Final = 'cd "$1" && shift && printf %s "$LAST_WORD" | redis-cli -e "$@"'
+"""Runs the client. With `-x`, it reads the last word of the command from its input, which other users cannot see."""
 
 
 class NoAnswer(Exception):
@@ -47,6 +62,14 @@ class Server:
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self._started_with = ""
         """The password that the running server expects. The property can have another one already."""
+        self.is_secured = True
+        """False if the running server may still replicate with servers of release 2."""
+        self.follows_plain = False
+        """True if the running server follows its primary without TLS."""
+        self.files = KeyFiles(context.resource_id)
+        self._own_password = ""
+        self._credentials: Credentials | None = None
+        """The credentials that the running server uses."""
         self.refusal = ""
         """Why the server has not reported its state when it was last asked. Empty if it has."""
         self._context = context
@@ -77,8 +100,9 @@ class Server:
     async def needs_restart(self, wanted: Settings) -> bool:
         """Return True if the running server must start again to use these properties and the present password."""
         own = self.settings
-        differs = (own.port, own.listen_addresses, own.settings) != (
+        differs = (own.port, own.tls_port, own.listen_addresses, own.settings) != (
             wanted.port,
+            wanted.tls_port,
             wanted.listen_addresses,
             wanted.settings,
         )
@@ -87,21 +111,36 @@ class Server:
     async def start(self) -> None:
         """Start the server as a replica that follows nobody, and wait until it has read its data."""
         await self.kill()
-        self._ended.clear()
-        self._started_with = await self._password()
+        self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
+        self.is_secured, self.follows_plain = await self._prepare(), False
+        self._credentials = credentials = await self._present_credentials()
+        await self.files.write(self.settings.user, credentials, self._own_password)
         words = ("/bin/sh", "-c", START, "sh", self.settings.data_folder, DROPPED)
-        end = await self._call(words, CONFIGURATION=self._configuration())
+        end = await self._call(words, CONFIGURATION=self._configuration(credentials))
+        if end.exit_code != 0:
+            raise ResourceFailed(f"Redis was not started: {end.text}")
+        assert self._sandbox is not None
+        self._runs = self._sandbox.running
+        self._ended.clear()  # the sandbox was also empty after the preparation
+        await wait_with_progress(self._context, "reading the data", self._wait_until_ready())
+
+    async def _prepare(self) -> bool:
+        """Check the programs and the data folder. Return True if the data are secured. New data always are."""
+        end = await self._call(("/bin/sh", "-c", PREPARE, "sh", self.settings.data_folder))
+        if end.exit_code == NO_TLS:
+            raise CannotComeOnlineHere(
+                "Redis on this node was built without TLS, which its replicas need; install the Debian package "
+                "redis-server, or build Redis with BUILD_TLS=yes"
+            )
         if end.exit_code == FOREIGN_FILES:
             folder = self.settings.data_folder
             raise CannotComeOnlineHere(
                 f"{folder} has files, but no append-only file of Redis; to use a dump.rdb, start its former server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty folder"
             )
-        if end.exit_code != 0:
+        if end.exit_code not in {0, NOT_SECURED}:
             raise ResourceFailed(f"Redis was not started: {end.text}")
-        assert self._sandbox is not None
-        self._runs = self._sandbox.running
-        await wait_with_progress(self._context, "reading the data", self._wait_until_ready())
+        return end.exit_code == 0
 
     async def _wait_until_ready(self) -> None:
         interval_s = INTERVAL_S
@@ -114,12 +153,19 @@ class Server:
             await asyncio.sleep(interval_s)
             interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
 
-    def _configuration(self) -> str:
-        own, secret = self.settings, _quoted(self._started_with)
+    def _configuration(self, credentials: Credentials) -> str:
+        own, files = self.settings, self.files
         given = [setting.partition("=") for setting in own.settings]
         lines = [f"{name.replace('_', '-')} {value}" for name, _, value in given]
         lines += [f"bind {' '.join(own.listen_addresses)}", f"port {own.port}", "protected-mode no"]
-        lines += [f"unixsocket {SOCKET}", "unixsocketperm 700", f"requirepass {secret}", f"masterauth {secret}"]
+        lines += [f"unixsocket {SOCKET}", "unixsocketperm 700"]
+        lines += user_lines(
+            self._started_with, self._own_password, credentials.passwords, clients_replicate=not self.is_secured
+        )
+        lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-auth-clients yes", "tls-replication yes"]
+        lines += [f"tls-ca-cert-file {files.authorities}", f"tls-cert-file {files.own}", f"tls-key-file {files.own}"]
+        lines += [f"masteruser {REPLICA_USER}", f"masterauth {credentials.passwords[0]}"]
+        lines += [f"replica-announce-port {own.port}"]  # clients that ask for the replicas cannot use the other port
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
         lines += [f"replicaof {' '.join(NOBODY)}", f"replica-announce-ip {_quoted(self._context.node)}"]
         return "\n".join(lines)
@@ -130,15 +176,74 @@ class Server:
             raise CannotComeOnlineAnywhere("password is not set")
         return password
 
-    async def send(self, *command: str, address: str = "") -> str:
-        """Send a command to this server or to the one at `address`, and return the answer.
+    async def _present_credentials(self) -> Credentials:
+        try:
+            return await self._context.authority.credentials(REPLICA_USER)
+        except NoCredentials as problem:
+            raise ResourceFailed(str(problem)) from problem
 
-        Raise NoAnswer if there is none, or if it is an error.
+    async def renew(self) -> None:
+        """Let the running server use the present credentials. Raise NoAnswer and ResourceFailed."""
+        former, present = self._credentials, await self._present_credentials()
+        if former is None or present == former:
+            return
+        await self.files.write(self.settings.user, present, self._own_password)
+        await self.send("CONFIG", "SET", "tls-cert-file", self.files.own)  # Redis then reads all its files again
+        await self.send("ACL", "SETUSER", REPLICA_USER, *password_rules(*present.passwords))
+        if not self.follows_plain:
+            await self.send("CONFIG", "SET", "masterauth", secret=present.passwords[0])
+        if not set(former.issuers) <= set(present.issuers):
+            # An evicted machine may be at the other end. Redis does not say who it is, so all connect again.
+            await self.send("CLIENT", "KILL", "USER", REPLICA_USER)
+            await self.send("CLIENT", "KILL", "TYPE", "master")
+        self._credentials = present
+
+    async def secure(self) -> None:
+        """End the replication with the password of the clients, for ever. Raise NoAnswer."""
+        if self.is_secured:
+            return
+        if self.follows_plain:
+            await self.follow(None)
+        await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION))
+        await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
+        end = await self._call(("/bin/sh", "-c", f'cd "$1" && touch {SECURED}', "sh", self.settings.data_folder))
+        if end.exit_code != 0:
+            raise NoAnswer(end.text)
+        self.is_secured = True
+
+    async def follow(self, address: str | None, *, plain: bool = False) -> None:
+        """Follow the primary at `address`, or nobody. With `plain`, do it as release 2 does. Raise NoAnswer."""
+        assert self._credentials is not None
+        if plain != self.follows_plain:
+            await self.send("REPLICAOF", *NOBODY)  # so that no connection uses the password of one way on the other
+            way = ("tls-replication", "no" if plain else "yes", "masteruser", "" if plain else REPLICA_USER)
+            password = self._started_with if plain else self._credentials.passwords[0]
+            await self.send("CONFIG", "SET", *way, "masterauth", secret=password)
+            self.follows_plain = plain
+        port = self.settings.port if plain else self.settings.tls_port
+        await self.send("REPLICAOF", *((address, str(port)) if address else NOBODY))
+
+    async def state_at(self, address: str, *, plain: bool) -> RedisState | None:
+        """Return the state of the server at `address`. With `plain`, ask as release 2 does. Raise NoAnswer."""
+        assert self._credentials is not None
+        if plain:
+            way, password = ["-p", str(self.settings.port)], self._started_with
+        else:
+            way, password = ["-p", str(self.settings.tls_port), "--user", REPLICA_USER], self._credentials.passwords[0]
+            way += ["--tls", "--cacert", self.files.authorities, "--cert", self.files.own, "--key", self.files.own]
+        return read_state(await self._run_client(("-h", address, *way, *READ), password))
+
+    async def send(self, *command: str, secret: str = "") -> str:
+        """Send a command to this server, and return the answer. `secret` is a last word that nobody may see.
+
+        Raise NoAnswer if there is no answer, or if it is an error.
         """
-        server = ("-h", address, "-p", str(self.settings.port)) if address else ("-s", SOCKET)
-        words = ("redis-cli", "-e", *server, *command)
-        call = ("/bin/sh", "-c", 'cd "$1" && shift && exec "$@"', "sh", self.settings.data_folder, *words)
-        end = await self._call(call, REDISCLI_AUTH=self._started_with)
+        options = ("-s", SOCKET, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
+        return await self._run_client((*options, *command), self._own_password, secret)
+
+    async def _run_client(self, words: tuple[str, ...], password: str, secret: str = "") -> str:
+        call = ("/bin/sh", "-c", SEND, "sh", self.settings.data_folder, *words)
+        end = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
         if end.exit_code != 0:
             raise NoAnswer(end.text)
         return end.output
@@ -150,8 +255,9 @@ class Server:
         except NoAnswer as problem:
             self.refusal = str(problem)
             return None
-        self.refusal = ""
-        return read_state(answer)
+        state = read_state(answer)
+        self.refusal = "" if state is not None else f"{NO_STATE}: a client has replaced it"
+        return state
 
     async def store(self, state: RedisState) -> None:
         """Store the identity, generation and mark, also if Redis refuses the changes of clients. Raise NoAnswer."""
@@ -179,11 +285,7 @@ class Server:
         if not self._runs:
             return True
         self._runs = False
-        try:
-            await self.send("SHUTDOWN")
-        except NoAnswer as problem:  # an answer is possible only if it does not stop
-            self._context.log(f"Redis does not stop normally: {problem}", level="warning")
-        ended = asyncio.wait_for(self._ended.wait(), STOP_LIMIT_S)
+        ended = asyncio.wait_for(self._shut_down(), STOP_LIMIT_S)
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -191,6 +293,20 @@ class Server:
         finally:
             await self.kill()
         return True
+
+    async def _shut_down(self) -> None:
+        """Ask the server to stop until it has ended. It refuses that while it writes a new copy to its disk."""
+        refusal = ""
+        while not self._ended.is_set():
+            try:
+                await self.send("SHUTDOWN")
+            except NoAnswer as problem:  # an answer is possible only if it does not stop
+                if str(problem) != refusal:
+                    self._context.log(f"Redis does not stop yet: {problem}", level="warning")
+                refusal = str(problem)
+                await asyncio.sleep(LONGEST_INTERVAL_S)
+            else:
+                await self._ended.wait()
 
     async def kill(self) -> None:
         """Kill the server, and all programs that were started here."""

@@ -7,6 +7,7 @@ marks of a generation rise. A function keeps them, because `FLUSHALL` deletes ke
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -23,9 +24,11 @@ redis.register_function{{
   function_name = 'quorate_state',
   flags = {{'no-writes', 'allow-stale'}},
   callback = function()
-    return '{data} {generation} {mark}\\n' .. redis.call('INFO', 'replication') .. redis.call('INFO', 'persistence')
+    return '{data} {generation} {mark}\\nsecured:{secured:d}\\n'
+      .. redis.call('INFO', 'replication') .. redis.call('INFO', 'persistence')
   end
 }}"""
+_FIRST_LINE: Final = re.compile(r"([0-9a-f]{32}) ([0-9]{1,18}) ([0-9]{1,18})")
 
 
 class RedisState(LocalValue, kw_only=True):
@@ -34,6 +37,8 @@ class RedisState(LocalValue, kw_only=True):
     data: str
     generation: int = 0
     mark: int = 0
+    is_secured: bool = False
+    """True if the primary has said that all replicas use TLS (`redis.changeover`)."""
     offset: int = 0
     """How many bytes the server has sent to replicas, or got from the primary, since it started."""
     stream: str = ""
@@ -57,14 +62,24 @@ class RedisState(LocalValue, kw_only=True):
 
     def library(self) -> tuple[str, ...]:
         """Return the command that stores the identity, the generation and the mark."""
-        code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark)
+        code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured)
         return ("FUNCTION", "LOAD", "REPLACE", code)
 
 
-def read_state(text: str) -> RedisState:
-    """Return the state that a server has reported."""
+def read_state(text: str) -> RedisState | None:
+    """Return the state that a server has reported. Return None if a client has replaced the function by another one."""
+    try:
+        return _read_state(text)
+    except (ValueError, KeyError):
+        return None
+
+
+def _read_state(text: str) -> RedisState:
     first, *lines = text.splitlines()
-    data, generation, mark = first.split()
+    found = _FIRST_LINE.fullmatch(first)
+    if found is None:
+        raise ValueError(first)
+    data, generation, mark = found.groups()
     values = dict(line.split(":", 1) for line in lines if ":" in line)
     replicas = (
         dict(part.split("=", 1) for part in value.split(",")) for name, value in values.items() if _is_one(name)
@@ -73,7 +88,8 @@ def read_state(text: str) -> RedisState:
         data=data,
         generation=int(generation),
         mark=int(mark),
-        offset=int(values["master_repl_offset"]),
+        is_secured=values.get("secured") == "1",
+        offset=_count(values["master_repl_offset"]),
         stream=values["master_replid"],
         changes=int(values["rdb_changes_since_last_save"]),
         is_replica=values["role"] == "slave",
@@ -81,9 +97,18 @@ def read_state(text: str) -> RedisState:
         is_synchronized=values.get("master_link_status") == "up",
         is_copying=values.get("master_sync_in_progress") == "1",
         followers={
-            one["ip"]: int(one["offset"]) for one in replicas if one["state"] == "online" and int(one["lag"]) <= LATE_S
+            one["ip"]: _count(one["offset"])
+            for one in replicas
+            if one["state"] == "online" and int(one["lag"]) <= LATE_S
         },
     )
+
+
+def _count(text: str) -> int:
+    """Return a number that fits into the records of the cluster. Raise ValueError."""
+    if not 0 <= int(text) < 1 << 63:
+        raise ValueError(text)
+    return int(text)
 
 
 def _is_one(name: str) -> bool:

@@ -1,0 +1,93 @@
+"""Who may do what on a Redis server, and the files with which replicas prove who they are (decision 0226).
+
+A server has three users. Clients are the user `default`, and have the password of the resource. Replicas have a
+password that the authority of the resource gives, and send it only through TLS. The cluster has a password that is new
+at each start, and sends it only through the socket in the data folder.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import pwd
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from quorate.files.paths import locate_file, write_file
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.sdk.authority import Credentials
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
+
+RUN_FOLDER: Final = Path("/run/quorate/redis")
+"""Has a folder for each resource. Root owns it, so the user of the server cannot put a link there."""
+DISK_LIMIT_S: Final = 5.0
+
+CLUSTER_USER: Final = "quorate"
+REPLICA_USER: Final = "quorate_replica"
+REPLICATION: Final = ("psync", "replconf")
+"""The commands with which a replica follows its primary."""
+HARMLESS: Final = (
+    *("role", "lastsave", "save", "bgsave", "bgrewriteaof", "slowlog", "latency", "monitor", "config|resetstat"),
+    *("client|list", "client|kill", "client|unblock", "client|no-evict"),
+)
+"""The administrative commands that clients may use. `CONFIG GET` would show the password of the replicas."""
+
+
+def password_rules(*passwords: str) -> tuple[str, ...]:
+    """Return the rules by which a user has these passwords and no others. They contain only hashes."""
+    return ("resetpass", *(f"#{hashlib.sha256(password.encode()).hexdigest()}" for password in passwords))
+
+
+def user_lines(clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool) -> list[str]:
+    """Return the lines of the configuration that define the users with these passwords."""
+    allowed = (*HARMLESS, *(REPLICATION if clients_replicate else ()))
+    users = {
+        "default": (*password_rules(clients), "~* &* +@all -@admin", *(f"+{command}" for command in allowed)),
+        CLUSTER_USER: (*password_rules(cluster), "~* &* +@all"),
+        REPLICA_USER: (*password_rules(*replicas), "+ping +info +fcall_ro", *(f"+{one}" for one in REPLICATION)),
+    }
+    return [f"user {name} on {' '.join(rules)}" for name, rules in users.items()]
+
+
+class KeyFiles:
+    """The files with the certificates and keys of one server. Only its user can read them."""
+
+    def __init__(self, resource_id: str) -> None:
+        self._folder = RUN_FOLDER / resource_id
+        self._disk = DiskWork(f"the disk of {RUN_FOLDER}", DISK_LIMIT_S)
+        self.authorities: Final = f"{self._folder}/authorities.pem"
+        self.own: Final = f"{self._folder}/replica.pem"
+        """The certificate and its key. They are one file, so that they always belong together."""
+        self.password: Final = f"{self._folder}/password"
+        """The password of the cluster's user, for an administrator of the node."""
+
+    async def write(self, user: str, credentials: Credentials, password: str) -> None:
+        """Write all files. Raise CannotComeOnlineHere and ResourceFailed."""
+        texts = {
+            self.authorities: credentials.authorities,
+            self.own: credentials.certificate + credentials.key,
+            self.password: password,
+        }
+
+        def work() -> None:
+            owner = pwd.getpwnam(user)
+            for path, text in texts.items():
+                with locate_file(path, make_folders=True) as location:
+                    write_file(location.folder, location.name, text.encode(), lasting=False)
+                    os.chown(location.name, owner.pw_uid, owner.pw_gid, dir_fd=location.folder, follow_symlinks=False)
+
+        await self._run(work)
+
+    async def remove(self) -> None:
+        """Remove all files. Raise ResourceFailed."""
+        await self._run(lambda: shutil.rmtree(self._folder, ignore_errors=True))
+
+    async def _run(self, work: Callable[[], None]) -> None:
+        try:
+            await self._disk.run(work)
+        except KeyError as problem:
+            raise CannotComeOnlineHere(f"this node has no such user: {problem}") from problem
+        except (OSError, DiskNotResponding) as problem:
+            raise ResourceFailed(f"the certificates of Redis cannot be written: {problem}") from problem
