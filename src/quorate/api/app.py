@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import hashlib
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable, Coroutine
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import quote
@@ -16,9 +16,11 @@ from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.routing import Route as StarletteRoute
+from starlette.types import Receive, Scope, Send
 
 from quorate.api.browsers import demand_own_page
 from quorate.api.call import ONE_CHANGE, AskNode, Call, NoInput
+from quorate.api.caller_limits import CallerLimits, Departure
 from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds
 from quorate.api.metrics import CONTENT_TYPE, write_metrics
@@ -45,6 +47,7 @@ from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, PreviewOnly, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.read_context import not_formed
+from quorate.control.execution.resource_types import with_types_read
 from quorate.control.execution.wait import node_restarted, node_stopped, wait_for, wait_until_silent
 from quorate.control.queries.forecast import preview_of
 from quorate.control.queries.stale_data import SILENT_S
@@ -79,15 +82,15 @@ MAX_LOGGED_CHARACTERS: Final = 400
 
 _NOT_STORED: Final = {"cache-control": "no-store"}
 
-Endpoint = Callable[[Request], Awaitable[Response]]
+Endpoint = Callable[[Request], Coroutine[Any, Any, Response]]
 
 
 def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     """Return the REST application of one node."""
-    join_slots, sign_ins = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SignIns(context)
+    join_slots, sign_ins, limits = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SignIns(context), CallerLimits()
 
     def starlette_route(method: str, path: str, endpoint: Endpoint) -> StarletteRoute:
-        return StarletteRoute(path, _with_error_responses(path, endpoint, sign_ins), methods=[method])
+        return StarletteRoute(path, _Guarded(path, endpoint, sign_ins, limits), methods=[method])
 
     routes = [
         starlette_route(route.method, route.path, _make_endpoint(context, forwarder, route, join_slots))
@@ -118,6 +121,9 @@ def _make_endpoint(
         # carries it out by mistake.
         is_preview = "preview" in route.query and read_flag(request.query_params.get("preview"), "preview")
         require_role(caller, route.preview_role if is_preview else route.role)
+        departure: Departure = request.state.departure
+        if is_preview or route.role is Role.VIEWER:
+            departure.allow()
         check_query(request.query_params, route.query)
         if route.needs_database and context.view.cluster is None:
             raise not_formed(context)  # an empty answer would mean that the cluster has no objects
@@ -143,6 +149,8 @@ def _make_endpoint(
         large = route.max_body_bytes > MAX_BODY_BYTES
         body = await in_thread(read_body, data, route.input_type) if large else read_body(data, route.input_type)
         call = Call(limited, caller, request.path_params, request.query_params, body, _make_ask(forwarder, caller))
+        if route.handler in ONE_CHANGE:
+            call = replace(call, on_made=departure.allow)  # the rest of the request only waits
 
         async def handler(call: Call[Any]) -> Value:
             if demands_preview and call.made is None:  # a change that was made already is not judged again
@@ -152,7 +160,9 @@ def _make_endpoint(
         try:
             async with _limit_joins(request, route, join_slots):
                 one_change = route.handler in ONE_CHANGE and not demands_preview
-                answer = await call.make_once(handler, makes_one_change=one_change)
+                answer = await with_types_read(
+                    limited.types, lambda: call.make_once(handler, makes_one_change=one_change)
+                )
         except PreviewOnly as previewed:
             answer = await _preview_answer(context, route, previewed)
         context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
@@ -358,14 +368,24 @@ def _sign_out_endpoint(sign_ins: SignIns) -> Endpoint:
     return endpoint
 
 
-def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -> Endpoint:
-    """Answer with a list of problems if the endpoint raises an error. `pattern` is the path of the route.
+class _Guarded:
+    """Runs an endpoint within the limits of its caller, and answers with a list of problems if it raises an error.
 
-    A request of the console comes from the person whose session it names. A request that a node forwards comes from
-    the caller whom it names, and is accepted only at routes that must run on a certain node.
+    `pattern` is the path of the route. A request of the console comes from the person whose session it names. A request
+    that a node forwards comes from the caller whom it names, and is accepted only at routes that must run on a certain
+    node.
     """
 
-    async def guarded(request: Request) -> Response:
+    def __init__(self, pattern: str, endpoint: Endpoint, sign_ins: SignIns, limits: CallerLimits) -> None:
+        self._pattern, self._endpoint, self._sign_ins, self._limits = pattern, endpoint, sign_ins, limits
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        async with contextlib.AsyncExitStack() as until_sent:
+            response = await self._answer(Request(scope, receive, send), until_sent)
+            await response(scope, receive, send)
+
+    async def _answer(self, request: Request, until_sent: contextlib.AsyncExitStack) -> Response:
+        pattern, sign_ins = self._pattern, self._sign_ins
         try:
             demand_own_page(request)
             if caller_of(request).is_console and (person := sign_ins.caller(request)) is not None:
@@ -374,7 +394,11 @@ def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
-            return await endpoint(request)
+            await until_sent.enter_async_context(self._limits.admitted(caller_of(request)))
+            request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
+            if request.method == "GET":
+                departure.allow()
+            return await departure.or_result_of(self._endpoint(request))
         except Refused as refused:
             status = http_status(problem.code for problem in refused.problems)
             is_logged = refused.problems[0].code == "sign_in_refused"  # with the address of the browser
@@ -392,8 +416,6 @@ def _with_error_responses(pattern: str, endpoint: Endpoint, sign_ins: SignIns) -
             # gets the cause of the fault.
             log.exception("%s %s", request.method, pattern)  # the path itself can contain any text of the caller
             return _problem_response((_INTERNAL_ERROR,), 500)
-
-    return guarded
 
 
 _JOIN_PATHS: Final = {"/v1/join", "/v1/witness-join"}

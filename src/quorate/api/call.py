@@ -82,6 +82,8 @@ class Call(LocalValue, Generic[I]):
     body: I
     ask: AskNode = ask_no_node
     """Asks another node for data that only that node has."""
+    on_made: Callable[[], None] | None = None
+    """Called when `run_change` has made its change, and only waits for the effect."""
     made: StartedChange[ChangeResult] | None = None
     """The change of this request, if the cluster has made it already. Then the request only waits for its effect."""
 
@@ -188,6 +190,8 @@ class Call(LocalValue, Generic[I]):
         done = begun.answer
         if done.changed and made is None:
             context.note("info", "change", operation=change_context.audit_id, author=self.author, object=done.name)
+        if self.on_made is not None:
+            self.on_made()
         outcome: Outcome | str = "accepted"
         warnings = done.warnings
         if wait_s is not None and until is not None:

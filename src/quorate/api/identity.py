@@ -87,7 +87,8 @@ class CallerProtocol(TimedProtocol):
         assert isinstance(transport, asyncio.Transport)
         super().connection_made(transport)
         caller = self._identify_caller(transport)
-        self.app_state = {**self.app_state, "caller": caller}
+        self._closed = asyncio.Event()
+        self.app_state = {**self.app_state, "caller": caller, "closed": self._closed}
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
             self._stranger_limit = self.loop.call_later(STRANGER_LIMIT_S, transport.close)
@@ -97,7 +98,8 @@ class CallerProtocol(TimedProtocol):
 
     @override
     def connection_lost(self, exc: Exception | None) -> None:
-        """Stop the timer, which would keep the memory of the connection."""
+        """Tell the request that its caller has left. Stop the timer, which would keep the connection's memory."""
+        self._closed.set()
         super().connection_lost(exc)
         if self._stranger_limit is not None:
             self._stranger_limit.cancel()

@@ -19,6 +19,7 @@ import asyncio
 import functools
 import os
 import signal
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any, Final, assert_never
@@ -54,7 +55,7 @@ from quorate.resource_host.stored_values import HostedValues
 from quorate.resource_host.type_code import readable
 from quorate.resource_host.units import HostedUnits
 from quorate.resource_host.watchdog_thread import WatchdogThread
-from quorate.resources import UnknownType, find_type
+from quorate.resources import UnknownType, find_type, is_agent
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -84,6 +85,7 @@ class Runner:
         self._ends: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
         """The functions that end everything of a resource, in their order. Programs use file systems and addresses, so
         they end first."""
+        self._reading = defaultdict[str, asyncio.Lock](asyncio.Lock)
         self._opening: dict[str, asyncio.Task[None]] = {}
         self._waiting: dict[str, channel.Online] = {}
         """Commands to bring a resource online that wait until its `open` has returned.
@@ -390,10 +392,13 @@ class Runner:
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def _open(self, command: channel.Open) -> None:
+    def _open(self, command: channel.Open, *, is_read: bool = False) -> None:
         opening = self._opening.get(command.resource_id)
         if opening is not None:  # a former service may have sent it; never run two instances of a resource
             opening.add_done_callback(lambda _: self._open(command))
+            return
+        if is_agent(command.type_name) and not is_read:
+            self._opening[command.resource_id] = start_task(self._read_and_open(command), f"read {command.type_name}")
             return
         try:
             limit_s = max(IMPORT_LIMIT_S, command.deadlock_timeout_ms / 1000)
@@ -420,6 +425,18 @@ class Runner:
                 return
             opening = start_task(self._finish_open(instance, former), f"open {command.resource_id}")
             self._opening[command.resource_id] = opening
+
+    async def _read_and_open(self, command: channel.Open) -> None:
+        """Let an agent describe itself in a thread, so that a slow agent delays no other resource."""
+        try:
+            async with self._reading[command.type_name]:  # the first answer is kept for all resources of the agent
+                await in_thread(find_type, command.type_name)
+        except UnknownType as problem:
+            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, readable(problem))
+            return
+        finally:
+            del self._opening[command.resource_id]
+        self._open(command, is_read=True)
 
     def _can_replace(self, former: Instance, command: channel.Open) -> bool:
         """Return True if a resource is offline and alone in this host, and only the code of its type has changed."""

@@ -101,6 +101,16 @@ def find_manifest(type_name: str) -> Manifest:
         raise UnknownType(str(problem)) from problem
 
 
+def is_agent(type_name: str) -> bool:
+    """Return True for the type of an OCF agent. `find_type` runs the agent if its file is new or has changed."""
+    return type_name.startswith(("ocf:", AGENT_TYPES))
+
+
+def is_read_by_program(type_name: str) -> bool:
+    """Return True if `find_manifest` may have to run a program for this type."""
+    return is_agent(type_name) or not (built_in_name(type_name) or _family(type_name))
+
+
 def _family(type_name: str) -> str:
     """Return the path of the function for a name such as `systemd:nginx`, or an empty text for any other name."""
     return next((path for beginning, path in FAMILIES.items() if type_name.startswith(beginning)), "")

@@ -103,7 +103,7 @@ def read_metadata(text: bytes, place: str) -> AgentMetadata:
         raise AgentUnusable(f"the metadata of {place} are too large, or define entities")
     try:
         root = ET.fromstring(text.strip())  # noqa: S314 - entities are refused, and root has written the agent
-    except ET.ParseError as problem:
+    except (ET.ParseError, LookupError, ValueError) as problem:  # the last two come from unknown encodings
         raise AgentUnusable(f"the metadata of {place} are not valid XML: {problem}") from problem
     limits_ms: dict[str, int] = {}
     depths = {0}

@@ -72,6 +72,13 @@ async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwar
         abandoned.set()
 
 
+def is_in_event_loop() -> bool:
+    """Return True if an event loop stands still while this thread waits."""
+    with contextlib.suppress(RuntimeError):
+        return asyncio.get_running_loop().is_running()
+    return False
+
+
 def stop_if_abandoned() -> None:
     """Raise Abandoned if this is work of `in_thread`, and its task has been cancelled."""
     if (abandoned := _abandoned.get()) is not None and abandoned.is_set():

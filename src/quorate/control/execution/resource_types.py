@@ -5,11 +5,22 @@ A higher layer loads the resource types and passes them to commands and queries.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Final, Protocol
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Final, Protocol, TypeVar
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.runtime.threads import in_thread
+
+T = TypeVar("T")
+
+
+class TypeNotRead(Exception):
+    """Only a program can read this type, and the event loop must not wait for it. `with_types_read` handles this."""
+
+    def __init__(self, type_name: str) -> None:
+        super().__init__(type_name)
+        self.type_name = type_name
 
 
 class TypeCatalogue(Protocol):
@@ -18,7 +29,8 @@ class TypeCatalogue(Protocol):
     def find(self, type_name: str) -> Manifest | None:
         """Return the manifest of a resource type.
 
-        `type_name` is the name of the type in Quorate, its name in WSFC, or the place of its code.
+        `type_name` is the name of the type in Quorate, its name in WSFC, or the place of its code. Raises
+        TypeNotRead in the event loop.
         """
 
     def why_unusable(self, type_name: str) -> str:
@@ -37,6 +49,15 @@ class TypeCatalogue(Protocol):
 
     def search(self, text: str) -> tuple[str, ...]:
         """Return the names of all installed types that contain this text, in upper or lower case."""
+
+
+async def with_types_read(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
+    """Return the result of `attempt`. If it needs a type that was never read, read that in a thread, and repeat it."""
+    while True:
+        try:
+            return await attempt()
+        except TypeNotRead as missing:
+            await in_thread(types.why_unusable, missing.type_name)
 
 
 class _NoTypes:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.resource_types import TypeNotRead
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import check_result, check_warnings
@@ -109,5 +110,8 @@ def _may_end(context: Context, spec: ResourceSpec) -> bool:
 
     An address, for example, has no program.
     """
-    manifest = context.types.find(spec.type)
+    try:
+        manifest = context.types.find(spec.type)
+    except TypeNotRead:  # the change is made, so the request cannot begin again
+        return True
     return manifest is None or "process" in manifest.handle_kinds

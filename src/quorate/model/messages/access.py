@@ -43,6 +43,12 @@ PROBLEMS: Final[Messages] = {
         remedy="try again in {seconds} s, or make a link: quorate console",
         status=429,
     ),
+    "too_many_requests": Message(
+        "{caller} already has {most} open requests on this node",
+        cause="The number is limited, so that one caller cannot keep the node from answering others.",
+        remedy="wait for the answers, or end programs that follow events, and try again",
+        status=429,
+    ),
     "sign_in_refused": Message(
         "the name or the password is wrong",
         cause="The answer does not say which of them is wrong, so that nobody learns the names of users.",

@@ -8,14 +8,16 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import systemd
+from quorate.control.execution.resource_types import TypeNotRead
 from quorate.files.path_uses import REFUSED, path_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.resources.units import unit_of
-from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type
+from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, is_read_by_program
 from quorate.resources.own_types import own_type_names
 from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.threads import is_in_event_loop
 
 UNIT_FOLDERS: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
 PATH_LIMIT_S: Final = 2.0
@@ -26,7 +28,7 @@ class InstalledTypes:
     """Finds the resource types of this node by name.
 
     Some types are read by a program that can take seconds, for example an OCF agent. The event loop must not wait for
-    it. So `find` returns the last answer, and `why_unusable` asks again, in a thread.
+    it. So `find` returns the last answer, and only in a thread `why_unusable` asks again.
     """
 
     def __init__(self) -> None:
@@ -42,12 +44,15 @@ class InstalledTypes:
 
     def why_unusable(self, type_name: str) -> str:
         """Read a type. Return why this node cannot use it, or an empty text if it can. This can take seconds."""
-        try:
-            self._answers[type_name] = find_manifest(type_name)
-        except UnknownType as problem:
-            self._answers[type_name] = str(problem)
-            return str(problem)
-        return ""
+        if not is_in_event_loop() or not is_read_by_program(type_name):
+            try:
+                self._answers[type_name] = find_manifest(type_name)
+            except UnknownType as problem:
+                self._answers[type_name] = str(problem)
+        elif type_name not in self._answers:
+            raise TypeNotRead(type_name)
+        answer = self._answers[type_name]
+        return "" if isinstance(answer, Manifest) else answer
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
         """Return what a type has against these properties. Ask an OCF agent, or look at a unit or at paths."""
@@ -59,7 +64,7 @@ class InstalledTypes:
             wrong = schedule_problem(str(values.get("schedule")), str(values.get("time_zone")))
             if wrong:
                 return Objection(reason=wrong, everywhere=True)
-        if not type_name.startswith(("ocf:", AGENT_TYPES)):
+        if not is_agent(type_name):
             return _objection_to_paths(self.find(type_name), values)
         from quorate.resources.ocf_agent import OcfAgent
 

@@ -1,0 +1,88 @@
+"""Bound what one caller can make the service do, and end a request when its caller has left.
+
+Requests have a pool of threads of their own, so they delay no failover. Inside this pool, no caller can take the
+threads of all others, and no role can take those of a higher one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Coroutine
+from typing import Any, Final, TypeVar
+
+from starlette.requests import ClientDisconnect
+
+from quorate.control.execution.access import Caller, Role
+from quorate.model.problems import Refused, error
+from quorate.runtime.tasks import first_of
+from quorate.runtime.threads import Pool, belonging_to
+
+T = TypeVar("T")
+
+THREADS: Final = 12
+THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3}
+"""For all callers of a role together. Callers without a role are machines that join, and people who sign in."""
+THREADS_PER_CALLER: Final = 2
+THREADS_PER_ADMINISTRATOR: Final = 6
+MAX_OPEN_REQUESTS: Final = 48
+"""How many requests a viewer or an operator can have open on one node, including streams of events."""
+
+
+class _Share:
+    """What one caller uses now."""
+
+    def __init__(self, threads: Pool) -> None:
+        self.threads = threads
+        self.open_requests = 0
+        self.turn = asyncio.Lock()
+
+
+class CallerLimits:
+    """Counts the requests of each caller of one node, and gives them their threads."""
+
+    def __init__(self) -> None:
+        self._threads = Pool(THREADS)
+        self._threads_of = {role: Pool(most, within=self._threads) for role, most in THREADS_OF_ROLE.items()}
+        self._shares: dict[tuple[str, Role, bool], _Share] = {}
+        """A share is never deleted, because its threads can outlive its requests. Only administrators create names."""
+
+    @contextlib.asynccontextmanager
+    async def admitted(self, caller: Caller) -> AsyncIterator[None]:
+        """Count the work in this block as one request of the caller. Raises Refused if the caller has too many."""
+        key = caller.name, caller.role, caller.is_console
+        if (share := self._shares.get(key)) is None:
+            most = THREADS_PER_ADMINISTRATOR if caller.role is Role.ADMINISTRATOR else THREADS_PER_CALLER
+            share = self._shares[key] = _Share(Pool(most, within=self._threads_of.get(caller.role, self._threads)))
+        # Strangers are limited by their connections. A limit for all of them together would keep new nodes out.
+        if caller.role in {Role.VIEWER, Role.OPERATOR} and share.open_requests >= MAX_OPEN_REQUESTS:
+            raise Refused([error("too_many_requests", caller=caller.name, most=MAX_OPEN_REQUESTS)])
+        share.open_requests += 1
+        try:
+            async with share.turn:  # so the event loop does its other work between two requests of a caller
+                await asyncio.sleep(0)
+            with belonging_to(share.threads):
+                yield
+        finally:
+            share.open_requests -= 1
+
+
+class Departure:
+    """Ends the work for a request when its connection is closed, as soon as that leaves nothing half-done."""
+
+    def __init__(self, closed: asyncio.Event) -> None:
+        self._closed = closed
+        self._allowed = asyncio.Event()
+
+    def allow(self) -> None:
+        """Say that the rest of the work only reads or waits."""
+        self._allowed.set()
+
+    async def or_result_of(self, work: Coroutine[Any, Any, T]) -> T:
+        """Return the result of the work. Raise ClientDisconnect if it was ended because the caller has left."""
+        return await first_of(work, self._wait())
+
+    async def _wait(self) -> Any:  # noqa: ANN401 - it never returns
+        await self._closed.wait()
+        await self._allowed.wait()
+        raise ClientDisconnect

@@ -1,0 +1,133 @@
+"""What one caller can make a node do is bounded, ends when the caller leaves, and never blocks the event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+
+import pytest
+from servers.rest_server import LIMIT_S, SITE, Rest, codes, rest_server
+from starlette.routing import Route
+
+from quorate.api import caller_limits
+from quorate.api.app import build_app
+from quorate.api.caller_limits import THREADS_PER_CALLER
+from quorate.api.forwarding import Forwarder
+from quorate.api.routes import ROUTES
+from quorate.node.service.resource_types import InstalledTypes
+from quorate.resources import ocf_metadata
+
+METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'
+
+
+@pytest.fixture
+async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
+    async with rest_server(tmp_path) as made:
+        yield made
+
+
+async def until(holds: Callable[[], object]) -> None:
+    async with asyncio.timeout(LIMIT_S):
+        while not holds():  # noqa: ASYNC110 - files and processes report no changes
+            await asyncio.sleep(0.01)
+
+
+@pytest.fixture
+def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The agent `ocf:site:app`. As long as the file `hang` exists, it notes its process id there and waits."""
+    monkeypatch.setattr(ocf_metadata, "ROOT", tmp_path / "ocf")
+    monkeypatch.setattr(ocf_metadata, "ANSWER_LIMIT_S", 100)
+    path = tmp_path / "ocf/resource.d/site/app"
+    path.parent.mkdir(parents=True)
+    hang = path.with_name("hang")
+    path.write_text(f"#!/bin/sh\n[ -e {hang} ] && echo $$ >> {hang} && exec sleep 100\necho '{METADATA}'\n")
+    path.chmod(0o755)
+    return path
+
+
+async def use_agent_and_restart(rest: Rest, agent: Path) -> None:
+    """Create a resource of the agent. Then let the node forget the agent, as a new service has."""
+    async with rest.local() as root:
+        assert (await root.post("/v1/groups", json={"name": "web"})).is_success
+        made = await root.post("/v1/resources", json={"name": "app", "group": "web", "type": "ocf:site:app"})
+        assert made.is_success, made.text
+    os.utime(agent, (1, 1))
+    rest.world.types = InstalledTypes()
+
+
+async def test_every_route_refuses_a_caller_with_too_many_open_requests_and_serves_others(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 2)
+    routes = build_app(rest.world, Forwarder(None, rest.world.paths)).routes
+    async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
+        async with contextlib.AsyncExitStack() as streams:
+            for _ in range(2):
+                await streams.enter_async_context(viewer.stream("GET", "/v1/events"))
+            for route in routes:
+                assert isinstance(route, Route)
+                for method in (route.methods or set()) - {"HEAD"}:
+                    answer = await viewer.request(method, re.sub(r"{.*?}", "x", route.path))
+                    assert (answer.status_code, codes(answer)) == (429, {"too_many_requests"}), route.path
+            assert (await operator.get("/v1/me")).is_success
+        async with asyncio.timeout(LIMIT_S):
+            while not (await viewer.get("/v1/me")).is_success:
+                pass
+
+
+async def test_work_of_a_viewer_takes_few_threads_and_ends_when_the_viewer_leaves(rest: Rest, agent: Path) -> None:
+    await use_agent_and_restart(rest, agent)
+    hang = agent.with_name("hang")
+    hang.touch()
+    async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
+        asking = [asyncio.create_task(viewer.get("/v1/configuration", timeout=None)) for _ in range(12)]
+        await until(lambda: len(hang.read_text().split()) >= THREADS_PER_CALLER)
+        assert (await operator.get("/v1/cluster")).is_success
+        programs = [Path("/proc", pid) for pid in hang.read_text().split()]
+        assert len(programs) == THREADS_PER_CALLER
+        for request in asking:
+            request.cancel()
+        await asyncio.wait(asking)
+
+    await until(lambda: not any(Path("/proc", pid).exists() for pid in hang.read_text().split()))
+
+
+async def test_wait_for_a_change_ends_when_its_caller_leaves_and_the_change_stays(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 1)
+    async with rest.local() as root, rest.remote("operator") as operator:
+        assert (await root.post("/v1/groups", json={"name": "web"})).is_success
+        assert (await root.post("/v1/resources", json=SITE)).is_success
+        revision = rest.world.view.position.revision
+        waiting = asyncio.create_task(operator.post("/v1/groups/web/online", params={"wait_s": 100}, timeout=None))
+        await until(lambda: rest.world.view.position.revision > revision)
+        assert (await operator.get("/v1/me")).status_code == 429
+        waiting.cancel()
+        await asyncio.wait([waiting])
+        async with asyncio.timeout(LIMIT_S):
+            while not (await operator.get("/v1/me")).is_success:
+                pass
+
+
+async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: Rest, agent: Path) -> None:
+    """The fixture `hidden_faults` fails the test if the event loop waits for the agent."""
+    await use_agent_and_restart(rest, agent)
+    async with rest.local() as root:
+        for number, route in enumerate(route for route in ROUTES if not route.changes or "preview" in route.query):
+            os.utime(agent, (number, number))
+            rest.world.types = InstalledTypes()
+            path = re.sub(r"{.*?}", "web" if route.path.startswith("/v1/groups") else "app", route.path)
+            answer = await root.request(route.method, path, params={"preview": "true"} if route.changes else {})
+            assert answer.status_code != 500, route.path
+        rest.world.types = InstalledTypes()
+        assert (await root.post("/v1/groups/web/online")).is_success
+
+
+def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:
+    agent.write_text(f'#!/bin/sh\necho \'<?xml version="1.0" encoding="latin-9"?>{METADATA}\'\n')
+    assert "not valid XML" in InstalledTypes().why_unusable("ocf:site:app")
