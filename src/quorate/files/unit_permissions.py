@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.control_groups import control_group_folder, kill_processes_in
-from quorate.files.paths import write_file
+from quorate.files.paths import locate_file, write_file
 
 PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
@@ -118,7 +118,9 @@ def stop_list_path(unit: str) -> Path:
 def write_stop_list(unit: str, members: Iterable[str]) -> None:
     """Note that only the stop of these units, in this order, ends the unit. Raises OSError."""
     STOP_LISTS.mkdir(mode=0o755, parents=True, exist_ok=True)
-    stop_list_path(unit).write_text(" ".join(members))
+    # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
+    with locate_file(str(stop_list_path(unit))) as location:
+        write_file(location.folder, location.name, " ".join(members).encode(), 0o600, lasting=False)
 
 
 def permission_path(unit: str) -> Path:
