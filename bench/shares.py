@@ -36,9 +36,10 @@ THRESHOLD_MS: Final = 300.0
 
 SERVER_START: Final = """
 import pathlib, socket, subprocess, tempfile, time
-(conf,) = pathlib.Path("/run/files/.quorate").glob("*/server.conf")
+(conf,) = pathlib.Path("/run/quorate/shares").glob("*/server.conf")
 folder = pathlib.Path(tempfile.mkdtemp())
-text = conf.read_text().replace("NFS_Port = 2049", "NFS_Port = 12049").replace(str(conf.parent), str(folder))
+state = f"/run/files/.quorate/{conf.parent.name}"
+text = conf.read_text().replace("NFS_Port = 2049", "NFS_Port = 12049").replace(state, str(folder))
 (folder / "conf").write_text(text)
 times = []
 for _ in range(5):

@@ -27,7 +27,7 @@ from quorate.model.secret import resource_binding
 from quorate.resources import nfs_share, samba_share
 from quorate.resources.nfs_share import NfsShare
 from quorate.resources.samba_share import SambaShare
-from quorate.resources.shared_folder import SharedFolder
+from quorate.resources.shared_folder import RUN_FOLDER, SharedFolder
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState
@@ -114,7 +114,7 @@ def node(tmp_path: Path) -> Iterator[Node]:
     finally:
         until("no server uses the disk", lambda: not disk.is_mount() or not subprocess.call(("umount", "-q", disk)))
         disk.rmdir()
-        shutil.rmtree(samba_share.RUN_FOLDER, ignore_errors=True)
+        shutil.rmtree(RUN_FOLDER, ignore_errors=True)
 
 
 @pytest.mark.root
@@ -161,12 +161,32 @@ def test_samba_share_accepts_only_its_users_and_leaves_its_disk_at_once(node: No
     bring_online(node.service, node.samba())
     assert "written" in node.samba_client("games%a $x'y")
     assert "LOGON_FAILURE" in node.samba_client("games%wrong")
-    assert "DENIED" in node.samba_client("nobody%")
+    assert "LOGON_FAILURE" in node.samba_client("nobody%")
     assert (node.folder / "written").owner() == "games"
     node.service.send(Offline("r", 1))
     node.service.state(ReportedState.OFFLINE)
     subprocess.run(("umount", node.disk), check=True)
-    assert not (samba_share.RUN_FOLDER / "r").exists()
+    assert not (RUN_FOLDER / "r").exists()
+
+
+@pytest.mark.root
+def test_samba_share_tells_strangers_nothing_and_lets_them_try_no_password(node: Node) -> None:
+    node.run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
+    bring_online(node.service, node.samba(clients=["198.51.100.0/24"]))
+    for user in ("%", "unknown%word"):
+        assert "games" not in node.run("rpcclient", "-U", user, "127.0.0.1", "-c", "enumdomusers").stdout
+    answers = {node.samba_client(user, ADDRESS) for user in ("games%a $x'y", "games%wrong")}
+    assert len(answers) == 1, "the answer says if the password is right"
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("kind", ["nfs", "samba"])
+def test_neither_clients_nor_users_of_the_node_reach_the_files_that_control_a_server(node: Node, kind: str) -> None:
+    """A client of NFS can guess the handles of all files of the disk. A user who can open a file can lock it."""
+    bring_online(node.service, getattr(node, kind)())
+    assert not [path for path in node.disk.rglob("*") if path.name.startswith("server.conf")]
+    assert (RUN_FOLDER / "r/server.conf").exists()
+    assert subprocess.run(("ls", RUN_FOLDER / "r"), user="nobody", capture_output=True, check=False).returncode
 
 
 @pytest.mark.root

@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-import shutil
 import struct
-from pathlib import Path
 from typing import ClassVar, Final
 
 import msgspec
@@ -20,9 +18,6 @@ from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder, port_property
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
-
-RUN_FOLDER: Final = Path("/run/quorate/samba")
-"""Has a folder for each server, with files about the present connections. A full disk cannot affect them."""
 
 _USER: Final = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]*)=([^\r\n]+)")
 ADD_USERS: Final = """for number in $(seq "$USERS"); do
@@ -111,19 +106,8 @@ class SambaShare(SharedFolder):
     preparation = ADD_USERS
     question = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
 
-    @property
-    def _run_folder(self) -> Path:
-        return RUN_FOLDER / self.context.resource_id
-
-    @override
-    async def terminate(self) -> None:
-        """Kill the server, and delete its files about connections."""
-        await super().terminate()
-        shutil.rmtree(self._run_folder, ignore_errors=True)
-
     @override
     async def _environment(self) -> dict[str, str]:
-        self._run_folder.mkdir(parents=True, exist_ok=True)
         secret = await self.context.secret("users")
         users = secret if isinstance(secret, list) else []
         environment = {"USERS": str(len(users))}
@@ -145,7 +129,9 @@ class SambaShare(SharedFolder):
             "load printers = no",
             "printcap name = /dev/null",
             "disable spoolss = yes",
-            "map to guest = bad user",
+            "usershare max shares = 0",  # on Debian, the users of the group sambashare could add shares
+            # Without this, everybody could ask for the names of the users.
+            "map to guest = bad user" if settings.guests else "restrict anonymous = 2",
             f"private dir = {state}",
             f"state directory = {state}",
             f"passdb backend = tdbsam:{self._run_folder}/users.tdb",
@@ -156,6 +142,9 @@ class SambaShare(SharedFolder):
             # With a length, Samba also accepts an address that the node does not have yet.
             length = 8 if ipaddress.ip_address(settings.address).version == 4 else 16
             lines += ["bind interfaces only = yes", f"interfaces = {settings.address}/{length}"]
+        if settings.clients:
+            # The list of the share counts only after the login. The health check comes from the server's own address.
+            lines.append(f"hosts allow = {' '.join(settings.clients)} {settings.address}")
         lines += [
             f"[{settings.share_name}]",
             f"path = {settings.folder}",

@@ -1,8 +1,9 @@
 """The base of resource types that let clients use a folder of a shared disk, by a server of their own.
 
 The server starts before the group has its address, and ends after it. So a client that reaches the address always finds
-the server. Everything that the server must remember lies on the disk of the folder, and moves with it. Clients cannot
-reach this data, because it lies beside the folder.
+the server. Everything that the server must remember lies on the disk of the folder, and moves with it. The
+configuration does not: a client of NFS can reach every file of the disk that its user may use, and the servers run as
+root.
 
 If a server may use only the address of its group, several groups of one node can have the same port.
 """
@@ -13,6 +14,7 @@ import asyncio
 import errno
 import ipaddress
 import os
+import shutil
 import socket
 from abc import abstractmethod
 from pathlib import Path
@@ -25,11 +27,17 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 STATE_FOLDER: Final = ".quorate"
 """The folder with the data of all servers, in the top folder of the disk."""
+RUN_FOLDER: Final = Path("/run/quorate/shares")
+"""Has a folder for each server, with its configuration and files about the present connections.
+
+Only root can enter it, because a user who can read a file of Samba can lock it, and so block the server.
+"""
 CONFIGURATION: Final = "server.conf"
 DISK_LIMIT_S: Final = 30.0
 START_LIMIT_MS: Final = 60_000
@@ -137,6 +145,12 @@ class SharedFolder(SandboxedService):
         await self.terminate()
 
     @override
+    async def terminate(self) -> None:
+        """Kill the server, and delete its configuration and its files about connections."""
+        await super().terminate()
+        await in_thread(lambda: shutil.rmtree(self._run_folder, ignore_errors=True))
+
+    @override
     async def is_alive(self) -> bool:
         """Return True if the server answers. Before the group has its address, the server only has to wait for it."""
         if self._sandbox is None:
@@ -223,8 +237,12 @@ class SharedFolder(SandboxedService):
 
     # ---------------------------------------------------------------- files
 
+    @property
+    def _run_folder(self) -> Path:
+        return RUN_FOLDER / self.context.resource_id
+
     async def _write_configuration(self) -> str:
-        """Write the configuration to the disk of the folder. Return the path of the file."""
+        """Make the server's folder on the disk, and write its configuration. Return the path of this file."""
         folder = str(self.context.properties["folder"])
         try:
             return await DiskWork(f"the disk of {folder}", DISK_LIMIT_S).run(lambda: self._write_beside(Path(folder)))
@@ -253,8 +271,11 @@ class SharedFolder(SandboxedService):
         with locate_file(str(state / CONFIGURATION), follow=False, make_folders=True) as location:
             if not location.guarded:
                 raise CannotComeOnlineHere(f"other users can change the files in {top}; run: chmod go-w {top}")
-            write_file(location.folder, location.name, self._configuration(str(state)).encode())
-        return str(state / CONFIGURATION)
+        RUN_FOLDER.parent.mkdir(exist_ok=True)
+        RUN_FOLDER.mkdir(0o700, exist_ok=True)
+        with locate_file(str(self._run_folder / CONFIGURATION), make_folders=True) as location:
+            write_file(location.folder, location.name, self._configuration(str(state)).encode(), lasting=False)
+        return str(self._run_folder / CONFIGURATION)
 
 
 def _family(host: str) -> socket.AddressFamily:
