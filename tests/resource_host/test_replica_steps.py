@@ -183,7 +183,7 @@ class Troubled(Recording):
 
     @override
     def problem(self) -> str:
-        return "a wrong setting"
+        return "a wrong setting" + ", as a client says" * 5_000
 
 
 async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_problem(tmp_path: Path) -> None:
@@ -200,5 +200,6 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
         assert ("position" in instance._type.calls) == (number > 1)
         instance.replica.take(ReplicaStep("r", number, "seal"))
     assert host.replicas[0].has_data
-    assert [report.problem for report in host.replicas[:3]] == ["", "", "a wrong setting"]
+    assert [report.problem[:15] for report in host.replicas[:3]] == ["", "", "a wrong setting"]
+    assert len(host.replicas[2].problem) < 3_000, "the text goes into the cluster database"
     await instance.close()

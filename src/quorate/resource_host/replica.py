@@ -221,7 +221,7 @@ class HostedReplica:
                 followers = dict(await self._calls.call("followers", self._type.followers))
             if self._changed.is_set():
                 return  # the next report follows at once
-            trouble = self._type.problem()
+            trouble = readable(self._type.problem())
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._host.replica_failed("position", problem)
             position, fits, followers, trouble = None, True, {}, readable(problem)
