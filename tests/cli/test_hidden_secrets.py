@@ -84,3 +84,8 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
     }
     assert all(found.values()), "everything was looked through"
     assert [place for place, text in found.items() if SECRET in text] == []
+
+
+def test_password_of_a_fence_device_is_refused_as_an_argument(line: CommandLine) -> None:
+    words = ("fence", "create", "other", "--agent", "fence_twin", "--node", "node1=1", "--parameter", "passwd=open")
+    assert "--secret-file passwd=FILE" in line.run(*words, status=2)

@@ -69,11 +69,17 @@ def test_archive_lists_its_content_has_a_timeline_and_no_secrets(line: CommandLi
         *("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node1=1"),
         *("--secret-file", f"password={password}"),
     )
+    (line.root / "environment").write_text("API_TOKEN=only-the-value")
+    line.run("group", "create", "shop")
+    line.run(
+        *("resource", "create", "till", "--group", "shop", "--type", "generic_application", "--set", "user=nobody"),
+        *("--set", "command_line=/bin/true", "--secret-file", f"secret_environment={line.root / 'environment'}"),
+    )
     logs = line.world.signer._file_paths.log
     logs.mkdir(parents=True)
     key = "-----BEGIN PRIVATE KEY-----\nabc\n-----END PRIVATE KEY-----"
     lines = [
-        {"timestamp": "2027-01-15T08:00:02Z", "event": "second", "detail": f"login with {SECRET}"},
+        {"timestamp": "2027-01-15T08:00:02Z", "event": "second", "detail": f"login with {SECRET} only-the-value"},
         {"timestamp": "2027-01-15T08:00:01Z", "event": "first", "level": "info", "detail": key},
     ]
     (logs / "service.log").write_text("".join(json.dumps(entry) + "\n" for entry in lines) + "no json\n")
@@ -88,6 +94,7 @@ def test_archive_lists_its_content_has_a_timeline_and_no_secrets(line: CommandLi
     assert "node2: " in content["README.txt"], "a node that does not answer is named"
     assert content["timeline.txt"].index("first") < content["timeline.txt"].index("second")
     assert "the last line" in content["node1/logs/etcd.log"]
+    assert "login with *** ***" in content["timeline.txt"]
     assert not [name for name, text in content.items() if SECRET in text or "\nabc\n" in text or text == "abc"]
     assert 0 < len(content["node1/logs/sentinel.log"]) < len(old) * 15_000, "the oldest lines are left out"
     assert target.stat().st_mode & 0o077 == 0

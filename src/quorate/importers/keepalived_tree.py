@@ -8,6 +8,7 @@ from typing import Final
 
 from quorate.importers.report import Tracked
 from quorate.model.problems import Refused, error
+from quorate.model.secret_rule import secrets_in_text
 
 MAX_DEPTH: Final = 20
 """The largest depth of blocks in each other. keepalived itself has at most 5."""
@@ -80,7 +81,8 @@ class Statement(Tracked):
 
 
 def _shown(words: list[str]) -> str:
-    """Return the words up to `auth_pass`, after which a password stands."""
+    """Return the words up to `auth_pass`, after which a password stands. Leave out words that contain a secret."""
+    words = ["***" if any(secrets_in_text(word)) else word for word in words]
     return " ".join(words[: words.index("auth_pass") + 1] if "auth_pass" in words else words)
 
 

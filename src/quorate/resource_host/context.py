@@ -8,6 +8,7 @@ the resource host.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
@@ -155,6 +156,12 @@ class InstanceContext(Context):
         if parts:
             self._resource_host.known_secrets.add(spec.resource_id, name, parts)
         return value
+
+    async def read_secrets(self) -> None:
+        """Hide all secrets of the resource from now on, also those that its type has not asked for."""
+        for name in tuple(self._instance.secrets):
+            with contextlib.suppress(CannotComeOnlineAnywhere, CannotComeOnlineHere):  # the start reports this
+                await self.secret(name)
 
     async def _decrypt(self, name: str, secret: Secret) -> PropertyValue:
         if secret.missing:

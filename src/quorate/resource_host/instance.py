@@ -345,6 +345,7 @@ class Instance:
         """
         token = self.token
         if self._probed_token != token:
+            await self._context.read_secrets()  # the command line of a program that is found may contain one
             self.found, found = "", await self._probe()
             if found:
                 self._context.report_found(found)

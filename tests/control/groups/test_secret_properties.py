@@ -130,12 +130,18 @@ async def test_property_that_became_secret_later_must_be_set_again_before_online
 AGENT = "ocf:heartbeat:Dummy"
 
 
+async def set_level(world: NodeInMemory, level: int) -> None:
+    assert world.view.cluster is not None
+    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster.record, functional_level=level)))
+
+
 async def database_content(world: NodeInMemory) -> bytes:
     shown = encode(await read_history(world))
     return b"".join(item.value for item in (await world.store.read(prefixes=("",))).items) + shown
 
 
 async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(world: NodeInMemory) -> None:
+    await set_level(world, 3)
     await make_resource(world, "agent", type=AGENT, properties={"fake": "hush-1"}, secrets=("FAKE",))
     await run(world, lambda v, o: change_resource(v, "agent", ResourceChange(properties={"fake": "hush-2"}), o))
     several = ObjectPropertiesRequest(kind="resource", name="agent", properties={"fake": "hush-3"})
@@ -147,7 +153,7 @@ async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(wor
 
 
 async def test_value_that_is_given_as_secret_is_never_stored_in_clear_text(world: NodeInMemory) -> None:
-    request = ResourceChange(properties={"environment": ["PIN=hush"]}, secrets=("environment",))
+    request = ResourceChange(properties={"environment": ["hush"]}, secrets=("environment",))
     with pytest.raises(Refused) as caught:
         await run(world, lambda v, o: change_resource(v, "site", request, o))
     (problem,) = caught.value.problems
@@ -165,3 +171,11 @@ async def test_password_in_an_ordinary_value_gets_one_warning_that_does_not_repe
     assert (await set_pin(world, ["PASSWORD=hush"])).warnings == ()
     group = await make_group(world, "other", properties={"description": "sign in with password=hush"})
     assert [one.code for one in group.warnings] == ["secret_in_value"]
+
+
+async def test_secret_that_an_older_node_would_ignore_is_refused_during_an_upgrade(world: NodeInMemory) -> None:
+    await set_level(world, 2)
+    with pytest.raises(Refused) as caught:
+        await make_resource(world, "agent", type=AGENT, properties={"fake": "hush"}, secrets=("fake",))
+    assert [problem.code for problem in caught.value.problems] == ["secret_needs_level"]
+    assert (await set_pin(world, ["PIN=other"])).changed

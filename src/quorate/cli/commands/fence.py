@@ -144,7 +144,7 @@ def create(
         name=name,
         agent=agent,
         plugs=parse_pairs("--node", plugs),
-        parameters=parse_pairs("--parameter", parameters),
+        parameters=_parameters(parameters),
         secrets=secrets_in(secrets),
         action="reboot" if action == "reboot" else "off",
         level=level,
@@ -178,7 +178,7 @@ def set_parameters(session: Session, name: str, parameters: tuple[str, ...], sec
     from quorate.schema.fencing import FenceChange
 
     request = FenceChange(
-        parameters={entry: value or None for entry, value in parse_pairs("--parameter", parameters).items()},
+        parameters={entry: value or None for entry, value in _parameters(parameters).items()},
         secrets=dict(secrets_in(secrets)),
     )
     session.finish(session.change("PATCH", "fence", name, body=request), "changed; try it: quorate fence test " + name)
@@ -218,3 +218,14 @@ def check(session: Session, name: str) -> None:
     found = session.fetch(FenceTest, "fence", name, "test")
     session.show(found)
     sys.exit(Exit.OK if found.succeeded else Exit.FAILED)
+
+
+def _parameters(given: tuple[str, ...]) -> dict[str, str]:
+    """Return the values of the options --parameter. Raise Refused if one of them looks like a secret."""
+    from quorate.model.problems import Refused, error
+    from quorate.model.secret_rule import is_secret_name
+
+    found = parse_pairs("--parameter", given)
+    if secrets := [name for name, value in found.items() if value and is_secret_name(name)]:
+        raise Refused([error("secret_in_arguments", property=name) for name in secrets])
+    return found

@@ -25,6 +25,7 @@ from quorate.control.groups.dependencies import (
     resource_cycle_problems,
 )
 from quorate.control.groups.requirements import clear_secret_problems, instance_problems
+from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
@@ -115,7 +116,8 @@ def create_resource(
         problems.append(type_problem(types, request.type, "type"))
     else:
         manifest = manifest.with_secrets(request.secrets)
-        problems += _not_secret_problems(manifest, request.secrets)
+        if refusals := secret_problems(view, manifest, request.properties, request.secrets):
+            raise Refused([*problems, *refusals])
         problems += check_properties(manifest, request.properties, sealed=later_secrets)
         problems += instance_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name)
@@ -180,7 +182,8 @@ def change_resource(
         problems.append(type_problem(types, spec.type, "type"))
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
-        problems += _not_secret_problems(manifest, request.secrets)
+        if refusals := secret_problems(view, manifest, request.properties, request.secrets):
+            raise Refused([*problems, *refusals])
         secrets = secret_values(manifest, request.properties)
         properties = _merged(manifest, spec.properties, request.properties)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
@@ -224,22 +227,6 @@ def change_resource(
     problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
     return audited(change, change_context, "set", "resource")
-
-
-def _not_secret_problems(manifest: Manifest, names: Iterable[str]) -> list[Problem]:
-    """Return a problem for each property that was given as a secret, but would be stored in clear text."""
-    secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
-    clear = dict.fromkeys(found.name for found in map(manifest.find, names) if found is not None and not found.secret)
-    return [
-        error(
-            "property_not_secret",
-            where=f"properties.{name}",
-            property=name,
-            type=manifest.display_name,
-            secrets=secrets,
-        )
-        for name in clear
-    ]
 
 
 def _node_address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -179,3 +180,15 @@ def test_password_of_a_cifs_mount_is_passed_in_a_file_and_not_as_argument(tmp_pa
         assert service.state(ReportedState.FAILED).detail.endswith("password= ***")
     assert (tmp_path / "credentials").read_text() == "password= correct,horse\n"
     assert "horse" not in (tmp_path / "arguments").read_text()
+
+
+@pytest.mark.root
+def test_secret_in_the_arguments_of_a_program_that_already_runs_is_hidden(host: HostUnderTest, tmp_path: Path) -> None:
+    with subprocess.Popen(("/bin/sh", "-c", "read line", "correct-horse"), stdin=subprocess.PIPE) as stray:
+        (tmp_path / "pid").write_text(str(stray.pid))
+        properties: dict[str, PropertyValue] = {"command_line": "/bin/sh -c 'read line'", "user": "root"}
+        properties["pid_file"] = str(tmp_path / "pid")
+        secrets: dict[str, PropertyValue] = {"secret_environment": ["API_TOKEN=correct-horse"]}
+        service = host.connect()
+        service.send(opened("generic_application", properties, secrets, already_running_action="fail"), Online("r", 1))
+        assert "***" in service.state(ReportedState.CANNOT_ANYWHERE).detail
