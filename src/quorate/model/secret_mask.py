@@ -75,7 +75,7 @@ class MaskedStream:
 
     def feed(self, data: bytes, *, is_last: bool = False) -> bytes:
         """Return the data without secrets. An end that could begin a secret is held back until the next call."""
-        data, at, pieces = self._kept + data, self._passed, []
+        data, at, pieces = self._kept + data, self._passed, list[bytes]()
         until = len(data) if is_last else len(data) - self._mask.open_end(data)
         for begin, end in self._mask.places(data):
             if begin >= until:

@@ -9,12 +9,15 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Sequence
-from typing import Final, assert_never
+from typing import TYPE_CHECKING, Final, assert_never
 
 from quorate.model.base import replace
 from quorate.model.secret_mask import SecretMask
 from quorate.runtime.overriding import override
 from quorate.wire import host_channel as channel
+
+if TYPE_CHECKING:
+    from typing_extensions import Buffer
 
 KEPT_VALUES: Final = 4
 """How many values of one property are hidden. A program can still have a former value."""
@@ -105,6 +108,6 @@ class _HidingLog(io.RawIOBase):
         return 2
 
     @override
-    def write(self, data: memoryview, /) -> int:  # type: ignore[override]
+    def write(self, data: Buffer, /) -> int:
         os.write(2, self._secrets.hide_all(bytes(data).decode(errors="replace")).encode())
-        return len(data)
+        return memoryview(data).nbytes

@@ -143,7 +143,7 @@ def _code_folders() -> list[Path]:
     names = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix), *sys.path)
     found = list[Path]()
     for path in sorted({Path(name) for name in names if name.startswith("/") and name != "/"}):
-        if path.is_dir() and not any(path.is_relative_to(outer) for outer in (*_SYSTEM, *found)):
+        if path.is_dir() and not any(path.is_relative_to(outer) for outer in (*map(Path, _SYSTEM), *found)):
             found.append(path)
     return found
 
