@@ -6,6 +6,7 @@ import asyncio
 import getpass
 import gzip
 import json
+import ssl
 import tracemalloc
 from collections.abc import AsyncIterator, Iterable
 from email.message import Message
@@ -13,7 +14,8 @@ from pathlib import Path
 
 import pytest
 from aiosmtpd.handlers import Message as MessageHandler
-from aiosmtpd.smtp import SMTP
+from aiosmtpd.smtp import SMTP, AuthResult
+from servers.etcd_pki import certificates
 from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
 
 from quorate.adapters import alerts
@@ -65,6 +67,21 @@ async def test_mail_has_what_is_wrong_and_what_to_do() -> None:
         why = await RealAlertSender().send(signing_in, {"password": "secret-word"}, MESSAGE)
         assert "STARTTLS" in why, "a password is never sent without encryption"
     assert "127.0.0.1" in await RealAlertSender().send(receiver, {}, MESSAGE)
+
+
+async def test_mail_is_sent_after_starttls_and_a_sign_in(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    files, inbox, tls = certificates(tmp_path), Inbox(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(files.certificate, files.key)
+    monkeypatch.setenv("SSL_CERT_FILE", str(files.authority))
+
+    def mail_server() -> SMTP:
+        return SMTP(inbox, tls_context=tls, auth_required=True, authenticator=lambda *_: AuthResult(success=True))
+
+    async with await asyncio.get_running_loop().create_server(mail_server, "127.0.0.1", 0) as server:
+        place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        receiver = AlertReceiver(name="ops", way="mail", target="ops@example.org", server=place, user="kim")
+        assert not await RealAlertSender().send(receiver, {"password": "secret-word"}, MESSAGE)
+    assert len(inbox.mails) == 1
 
 
 @pytest.fixture

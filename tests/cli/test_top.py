@@ -20,9 +20,6 @@ from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import GroupFact, ResourceFact
 
-pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
-"""If httpcore2 cannot connect, it leaves its socket to the garbage collector, and pytest would report that."""
-
 LIMIT_S = 30.0
 RIGHT_BUTTON = 3
 HOSTILE = "\x1b]0;owned\x07[bold]full"
