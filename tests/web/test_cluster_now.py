@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
@@ -45,12 +45,15 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 @pytest.mark.usefixtures("world")
-async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_changes(tmp_path: Path) -> None:
+async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_changes(
+    tmp_path: Path, hidden_faults: Callable[[], str]
+) -> None:
     async with Service(tmp_path / "console.sock") as service:
         live = Live(service)
         events = live.follow(SESSION, lambda _: float("no number"))
         assert [await anext(events) for _ in range(3)][-1].startswith(b"event: silent")
         await live.stop()
+    assert "no number" in hidden_faults()
 
 
 async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one_disappears(
