@@ -134,8 +134,6 @@ class Quorate(Database):
             clear(folder)
         super().__init__(Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
         self._scenario.bring_up()
-        password = folder / "password"
-        password.write_text("a secret of the replicas\n")
         cli = self._scenario.cli
         cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
         cli(1, "group", "create", "db", "--preferred", "node1")
@@ -144,7 +142,7 @@ class Quorate(Database):
         cli(
             *(1, "resource", "create", "postgres", "--group", "db", "--type", "postgresql"),
             *("--depends-on", "[db-address]", "--restart-delay-ms", "0"),
-            *("--secret-file", f"replication_password={password}", "--set", "access=host all all all trust"),
+            *("--set", "access=host all all all trust"),
             *("--set", "data_folder=/var/lib/quorate/database/data"),
         )
         cli(1, "group", "online", "db", "--wait")

@@ -64,7 +64,6 @@ groups:
         standbys: 1
         properties: {data_folder: /srv/db, take_over: true}
         pending_timeout_ms: 60000
-        secrets: [replication_password]
       ip:
         type: ip_address
         looks_alive_poll_interval_ms: 10000

@@ -53,12 +53,9 @@ class Careless(Postgresql):
 
 
 @pytest.fixture(scope="module")
-def options(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, ...]:
+def options() -> tuple[str, ...]:
     """The options with which the resource is created."""
-    password = tmp_path_factory.mktemp("secret") / "password"
-    password.write_text("a secret of the replicas\n")
-    access = ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
-    return ("--secret-file", f"replication_password={password}", *access)
+    return ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
 
 
 @pytest.fixture(scope="module")

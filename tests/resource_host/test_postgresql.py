@@ -191,8 +191,6 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert await ask(1, "SHOW shared_buffers") == "16MB\n"
     extension = "CREATE EXTENSION pg_stat_statements; SELECT count(*) > 0 FROM pg_stat_statements"
     assert await ask(1, extension) == "CREATE EXTENSION\nt\n"
-    checks = await ask(1, "SELECT rolpassword FROM pg_authid WHERE rolname = 'quorate_replication'")
-    assert checks.startswith("SCRAM-SHA-256$1:"), "each replica logs in several times during a takeover"
 
     # Another database is not replaced. A copy that was interrupted does not count.
     await second.create()
@@ -321,11 +319,11 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
     wrong_values: dict[str, PropertyValue]
     for name, wrong, reason in (("settings", "work_mem=banana", '"work_mem": "banana"'), ("preload", "nil", '"nil"')):
         wrong_values = {"settings": [], "preload": [], name: [wrong]}
-        change(first, "first password", **wrong_values)
+        change(first, **wrong_values)
         with pytest.raises(ResourceFailed, match=f"ended during its start: .*{reason}"):
             await replicas.promote(1, 1)
     for replica in (first, second):
-        change(replica, "first password", settings=[], preload=[])
+        change(replica, settings=[], preload=[])
     await replicas.promote(1, 1)
     await second.rebuild(at(1))
 
@@ -335,19 +333,15 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
         await ask(1, f"CREATE TABLE {table} AS SELECT 'arrived' AS word")
         await watch_until(second, 2, f"TABLE {table}", "arrived")
 
-    for replica in (first, second):
-        change(replica, "second password")
-    await restart_primary("after_password")
-
     # The log needs a higher limit than the properties of the standby have.
-    change(first, "second password", settings=["shared_buffers=16MB", "max_connections=120"])
+    change(first, settings=["shared_buffers=16MB", "max_connections=120"])
     await restart_primary("after_higher_limit")
     assert await ask(2, "SHOW max_connections") == "120\n"
 
     # A standby with a lower limit can start, and uses this limit as primary.
     access: PropertyValue = ["host template1 all all reject", "host all all 127.0.0.0/8 trust"]
     for replica in (first, second):
-        change(replica, "third password", settings=["shared_buffers=16MB", "max_connections=30"], access=access)
+        change(replica, settings=["shared_buffers=16MB", "max_connections=30"], access=access)
     await restart_primary("after_lower_limit")
     await watch_until(second, 2, "\\connect template1", "rejects connection")
     await first.offline()

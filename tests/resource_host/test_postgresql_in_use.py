@@ -11,7 +11,6 @@ import pytest
 from real_nodes.postgresql_replicas import (
     LIMIT_S,
     PORT,
-    SECRETS,
     Replicas,
     ask,
     at,
@@ -34,7 +33,6 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 
 pytestmark = pytest.mark.root
 
-PASSWORD = SECRETS["replication_password"]
 UNUSUAL_DEFAULTS = """DO $$ DECLARE one record; BEGIN
 FOR one IN SELECT name, CASE WHEN vartype = 'bool' THEN (NOT setting::bool)::text ELSE '1' END AS value FROM pg_settings
     WHERE context = 'user' AND name !~ '^(transaction|debug|trace|wal_sender|tcp)_'
@@ -69,7 +67,7 @@ async def position_of(replica: Postgresql) -> ReplicaPosition:
 async def test_failover_works_whatever_the_defaults_of_sessions_are(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     for replica in (first, second):
-        change(replica, PASSWORD, settings=["shared_buffers=16MB", "default_transaction_isolation=serializable"])
+        change(replica, settings=["shared_buffers=16MB", "default_transaction_isolation=serializable"])
     await first.create()
     await replicas.promote(1, 1)
     assert "ERROR" not in await ask(1, UNUSUAL_DEFAULTS)
@@ -102,7 +100,7 @@ async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: 
 
     await first.terminate()
     await second.terminate()
-    change(second, PASSWORD, settings=["work_mem=banana"])
+    change(second, settings=["work_mem=banana"])
     await second.seal()
     async with asyncio.timeout(LIMIT_S):
         while "banana" not in second.problem():
@@ -110,21 +108,21 @@ async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: 
 
     # Other programs use all connections that could tell the timeline.
     await second.terminate()
-    change(second, PASSWORD, settings=["shared_buffers=16MB"])
+    change(second, settings=["shared_buffers=16MB"])
     await second.seal()
     await second._server.wait_until_ready()
     for number in range(10):
         await second._server.session(f"replication=database application_name={number}")
     assert await second.position() is None
     assert "max_wal_senders" in second.problem()
-    change(second, PASSWORD, settings=["shared_buffers=16MB", "max_wal_senders=20"])
+    change(second, settings=["shared_buffers=16MB", "max_wal_senders=20"])
     await position_of(second)
     assert second.problem() == ""
 
 
 async def test_readers_and_paused_replay_do_not_keep_a_sealed_replica_from_answering(replicas: Replicas) -> None:
     for node in (1, 2, 3):
-        change(replicas[node], PASSWORD, settings=["shared_buffers=16MB", "max_standby_streaming_delay=-1"])
+        change(replicas[node], settings=["shared_buffers=16MB", "max_standby_streaming_delay=-1"])
     await replicas.start(2, 3)
     await ask(1, "CREATE TABLE written (number bigint)")
     await watch_until(replicas[3], 3, "SELECT count(*) FROM written", "0\n")
@@ -275,7 +273,7 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
     backrest = f"pgbackrest --config={folder}/conf --stanza=db"
     for node in (1, 2):
         command = f"archive_command={backrest} --pg1-path={replicas.folder}/n{node} archive-push %p"
-        change(replicas[node], PASSWORD, settings=["shared_buffers=16MB", "archive_mode=on", command])
+        change(replicas[node], settings=["shared_buffers=16MB", "archive_mode=on", command])
 
     async def as_postgres(command: str) -> None:
         await execute("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "sh", "-c", command)
@@ -314,7 +312,7 @@ async def test_history_file_that_the_archive_has_already_does_not_stop_the_archi
     """A lost node has archived the history of timeline 2. The archive is away at first, and never replaces a file."""
     archive = replicas.folder / "archive"
     command = f"archive_command=test ! -f {archive}/%f && cp %p {archive}/%f"
-    change(replicas[1], PASSWORD, settings=["shared_buffers=16MB", "archive_mode=on", command])
+    change(replicas[1], settings=["shared_buffers=16MB", "archive_mode=on", command])
     await replicas[1].create()
     await replicas.promote(1, 1)
     await replicas[1].offline()

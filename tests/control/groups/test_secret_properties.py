@@ -95,6 +95,14 @@ async def test_secret_property_changes_only_if_its_value_differs_and_null_delete
     assert spec(world).secrets == {}
 
 
+async def test_secret_can_be_removed_when_its_type_does_not_have_the_property_any_more(world: NodeInMemory) -> None:
+    former = replace(spec(world), secrets={**spec(world).secrets, "former": spec(world).secrets[PIN]})
+    await world.put((keys.SPEC_RESOURCE + former.id, former))
+    request = ResourceChange(properties={"former": None})
+    await run(world, lambda v, o: change_resource(v, "site", request, o))
+    assert list(spec(world).secrets) == [PIN]
+
+
 async def test_copy_of_a_resource_has_the_same_secrets_but_sealed_separately(world: NodeInMemory) -> None:
     await run(world, lambda v, o: copy_resource(v, "site", CopyRequest(name="site2"), o))
     assert value(world, "site2") == ["PIN=hush"]

@@ -15,6 +15,7 @@ from real_nodes.hosted_processes import hosted_processes
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
+from quorate.resource_host.authority import DerivedAuthority
 from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.server import PROGRAMS
@@ -22,7 +23,7 @@ from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition
 
 PORT: Final = 20_000 + os.getpid() % 10_000  # two clones of the project can run this file at the same time
-SECRETS: Final = {"replication_password": "it's a \\ : $word"}
+KEY: Final = bytes(range(32))
 LIMIT_S: Final = 20.0
 
 
@@ -36,9 +37,17 @@ def postgresql(node: int, folder: Path, **properties: PropertyValue) -> Postgres
         "preload": ["pg_stat_statements"],
         **properties,
     }
-    context = MemoryContext(complete_properties(MANIFEST, given, sealed=SECRETS), World(), SECRETS)
+    context = MemoryContext(complete_properties(MANIFEST, given), World())
     context.resource_id, context.node = f"test-{os.getpid()}-{node}", f"n{node}"
-    return Postgresql(context)
+    replica = Postgresql(context)
+    use_keys(replica, KEY)
+    return replica
+
+
+def use_keys(replica: Postgresql, *keys: bytes) -> None:
+    """Give a node these shared keys. It uses the first one, and accepts all."""
+    assert isinstance(replica.context, MemoryContext)
+    replica.context.authority = DerivedAuthority("db", replica.context.node, lambda: b"".join(keys))
 
 
 class Replicas:
@@ -196,11 +205,10 @@ async def three_replicas() -> AsyncIterator[Replicas]:
         shutil.rmtree(folder)
 
 
-def change(replica: Postgresql, password: str, **properties: PropertyValue) -> None:
-    """Change properties and the password, as the resource host does."""
+def change(replica: Postgresql, **properties: PropertyValue) -> None:
+    """Change properties, as the resource host does."""
     assert isinstance(replica.context, MemoryContext)
     replica.context.properties = {**replica.context.properties, **properties}
-    replica.context.secrets = {"replication_password": password}
 
 
 async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:

@@ -184,8 +184,11 @@ def change_resource(
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
-        secrets = secret_values(manifest, request.properties)
-        properties = _merged(manifest, spec.properties, request.properties)
+        # A secret can be removed also if a newer version of the type does not have this property any more.
+        removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
+        secrets = {**removed, **secret_values(manifest, request.properties)}
+        given = {name: value for name, value in request.properties.items() if name not in removed}
+        properties = _merged(manifest, spec.properties, given)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
         problems += check_properties(manifest, properties, sealed=kept)
         properties = {name: value for name, value in properties.items() if name not in secrets}

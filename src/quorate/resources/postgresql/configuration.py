@@ -5,21 +5,20 @@ All nodes have the same files, except the one that says whom the replica follows
 
 from __future__ import annotations
 
-import base64
-import functools
 import hashlib
-import hmac
-import unicodedata
 from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, LOCAL_SESSION, SESSION
+from quorate.resources.postgresql.tls import CERTIFICATE, METHODS, RECEIVER_CERTIFICATE, Login, Proof, client_values
 from quorate.sdk.replicated_type import Replica
 
 ROLE: Final = "quorate_replication"
 """The user of the database with whose rights the replicas log in to the primary."""
+COPY_SESSION: Final = "quorate-copy"
+"""The name of a program that copies the data. No node can have this name."""
 
 SOCKET_FOLDER: Final = "socket"
 """The only folder beside these files in which the user of the server can create files."""
@@ -56,6 +55,8 @@ class ReplicationSetting(LocalValue, kw_only=True):
     acknowledged_by: str = NOBODY
     """The value of `synchronous_standby_names`."""
     primary: Replica | None = None
+    login: Login | None = None
+    """How the replica logs in to `primary`."""
     admits_clients: bool = False
 
 
@@ -75,10 +76,9 @@ def fingerprint(settings: Settings) -> str:
 
 def main_file(settings: Settings, folder: str) -> str:
     """Return the text of the main configuration file. `folder` is the folder of all these files."""
-    given = (entry.partition("=") for entry in settings.settings)
     values = {
         **_DEFAULTS,
-        **{name.strip(): value.strip() for name, _, value in given},
+        **settings.given,
         **FIXED,
         "quorate.properties": fingerprint(settings),
         "hba_file": f"{folder}/{ACCESS}",
@@ -99,16 +99,18 @@ def replication_file(setting: ReplicationSetting, settings: Settings, folder: st
 
 def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
     """Return the value of each setting in CHANGING."""
-    source = connection(setting.primary, settings, folder, node) if setting.primary else ""
+    primary, login = setting.primary, setting.login
+    source = _receiver_connection(primary, login, settings, folder, node) if primary and login else ""
     return str(setting.number), setting.acknowledged_by, source
 
 
-def access_file(settings: Settings, *, admits_clients: bool) -> str:
+def access_file(settings: Settings, proof: Proof, *, admits_clients: bool) -> str:
     """Return the text of `pg_hba.conf`. Without clients, only the resource itself and the replicas can log in."""
+    kind, method = METHODS[proof]
     lines = [
         f"local all {settings.user} peer map={OWN_NAMES}",
-        f"host replication,postgres {ROLE} all scram-sha-256",
-        f"host all {ROLE} all reject",
+        f"{kind} replication,postgres {ROLE} all {method}",
+        f"host replication,all {ROLE} all reject",  # `all` alone does not include replication
     ]
     if admits_clients:
         lines += ["local all all peer", *settings.access]
@@ -125,22 +127,31 @@ def password_file(password: str) -> str:
     return f"*:*:*:{ROLE}:{password}\n"
 
 
-def connection(primary: Replica, settings: Settings, folder: str, name: str, password: str = "") -> str:
-    """Return how a program reaches another replica. `name` is the name of the program there.
+def connection(primary: Replica, login: Login, settings: Settings, folder: str, *, password: str = "") -> str:
+    """Return how a program reaches another replica, to ask it or to copy its data.
 
-    Without `password`, the program reads it from a file.
+    Every user can see the arguments of a program. So give such a program no `password` here, but in PGPASSWORD.
     """
+    own = {"application_name": COPY_SESSION, **({"password": password} if password else {})}
+    return _remote_connection(primary, settings, folder, client_values(login, folder, CERTIFICATE) | own)
+
+
+def _receiver_connection(primary: Replica, login: Login, settings: Settings, folder: str, node: str) -> str:
+    # The issuer only changes this text. The receiver then connects again, before its former certificate is refused.
+    own = {"application_name": node, "fallback_application_name": login.issuer}
+    return _remote_connection(primary, settings, folder, client_values(login, folder, RECEIVER_CERTIFICATE) | own)
+
+
+def _remote_connection(primary: Replica, settings: Settings, folder: str, more: Mapping[str, str]) -> str:
     values = {
         "host": primary.address,
         "port": str(settings.port),
         "user": ROLE,
         "dbname": "postgres",
         "passfile": f"{folder}/{PASSWORD}",
-        "application_name": name,
         "connect_timeout": "5",
-        **({"password": password} if password else {}),
     }
-    return _connection(values, SESSION)
+    return _connection({**values, **more}, SESSION)
 
 
 def local_connection(settings: Settings, folder: str) -> str:
@@ -162,29 +173,6 @@ def _connection(values: Mapping[str, str], session: Mapping[str, str]) -> str:
         "{}='{}'".format(key, value.replace("\\", "\\\\").replace("'", "\\'"))
         for key, value in {**values, "options": options}.items()
     )
-
-
-@functools.cache
-def stretched(password: str) -> str:
-    """Return the text with which replicas log in instead of the password.
-
-    PostgreSQL usually repeats a calculation 4096 times at each login, which takes 25 ms. So nobody can guess a password
-    if its check was stolen. Here the calculation is done once for all logins.
-    """
-    normal = unicodedata.normalize("NFKC", password).encode()
-    return hashlib.pbkdf2_hmac("sha256", normal, b"quorate replication", 20_000).hex()
-
-
-def password_check(password: str, salt: bytes) -> str:
-    """Return the text with which PostgreSQL can check a stretched password without knowing it (SCRAM, RFC 5803).
-
-    So the password itself appears neither in the log of the database nor in its statistics.
-    """
-    rounds = 1
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, rounds)
-    client_key, server_key = (hmac.digest(salted, word, "sha256") for word in (b"Client Key", b"Server Key"))
-    encoded = [base64.b64encode(value).decode() for value in (salt, hashlib.sha256(client_key).digest(), server_key)]
-    return f"SCRAM-SHA-256${rounds}:{encoded[0]}${encoded[1]}:{encoded[2]}"
 
 
 def _quoted(value: str) -> str:

@@ -10,11 +10,12 @@ from quorate.resources.existing_data import another_database
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN, connection, fingerprint
 from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import PROGRAMS, STANDBY_MARK, Server, replication_password
+from quorate.resources.postgresql.server import PROGRAMS, STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
-from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_SESSION, FINGERPRINT
+from quorate.resources.postgresql.statements import AWAIT_PROMOTION, FINGERPRINT
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
@@ -30,12 +31,13 @@ RECOVER: Final = f'{PROGRAMS}/postgres --single -D "$1" -c config_file="$2" post
 class Copies:
     """Gets data from the primary for one replica."""
 
-    def __init__(self, context: Context, folders: Folders, server: Server) -> None:
+    def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
         self.refusal = ""
         """Why the primary has refused the last question. Empty if it has answered, or if it does not run."""
         self._context = context
         self._folders = folders
         self._server = server
+        self._logins = logins
 
     async def ask(self, primary: Replica) -> PrimaryState | None:
         """Ask a primary what it has. Return None if it does not answer, or if it does not become primary soon."""
@@ -43,7 +45,9 @@ class Copies:
             rows = await self._ask(primary, AWAIT_PROMOTION, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
         except QueryFailed as problem:
             is_refused = isinstance(problem, QueryRefused)
-            self.refusal = f"the primary on {primary.node} refuses this replica: {problem}" if is_refused else ""
+            self.refusal = (
+                f"this replica cannot log in to the primary on {primary.node}: {problem}" if is_refused else ""
+            )
             return None
         self.refusal = ""
         return read_primary(rows)
@@ -59,17 +63,29 @@ class Copies:
     async def _ask(
         self, primary: Replica, *statements: str, limit_s: float, settings: Settings | None = None
     ) -> list[Row]:
-        password = await replication_password(self._context)
-        source = connection(primary, settings or self._server.settings, str(self._folders.run), COPY_SESSION, password)
         rows = list[Row]()
         try:
             async with asyncio.timeout(limit_s):
-                with contextlib.closing(await Session.open(source)) as session:
+                with contextlib.closing(await self._log_in(primary, settings or self._server.settings)) as session:
                     for statement in statements:
                         rows += await session.ask(statement)
         except TimeoutError:
             raise QueryFailed(f"no answer within {limit_s:g} s") from None
         return rows
+
+    async def _log_in(self, primary: Replica, settings: Settings) -> Session:
+        """Try each possible login. If all are refused, raise the error of the likeliest one."""
+        refusals = list[QueryRefused]()
+        for login in self._logins.possible:
+            source = connection(primary, login, settings, str(self._folders.run), password=login.password)
+            try:
+                session = await Session.open(source)
+            except QueryRefused as refusal:
+                refusals.append(refusal)
+            else:
+                self._logins.accepted = login
+                return session
+        raise refusals[0]
 
     async def replace(self, primary: Replica) -> None:
         """Replace the data by those of the primary. The server is stopped. Raise ResourceFailed.
@@ -77,7 +93,6 @@ class Copies:
         Afterwards, the data still count as incomplete.
         """
         found = await self._folders.look(self._server.settings)
-        source = connection(primary, self._server.settings, str(self._folders.run), COPY_SESSION)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
         try:
@@ -85,6 +100,8 @@ class Copies:
             await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+        assert self._logins.accepted is not None
+        source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
         await self._folders.begin_copy(self._server.settings)
         reason = await self._rewind(source) if found.usable else "there was no usable copy"
         if reason:
@@ -142,12 +159,7 @@ class Copies:
             raise ResourceFailed(f"the data of {primary.node} cannot be copied: {end.text}")
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
-        step = self._server.run(program, *arguments, environment=await self._password(), limit_ms=COPY_LIMIT_MS)
+        # The programs cannot use the file with the password, because a sealed replica has none.
+        environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
+        step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_LIMIT_MS)
         return await wait_with_progress(self._context, detail, step)
-
-    async def _password(self) -> dict[str, str]:
-        """Return the variable in which programs of PostgreSQL look for a password.
-
-        They cannot use the file with the password, because a sealed replica has none.
-        """
-        return {"PGPASSWORD": await replication_password(self._context)}

@@ -19,6 +19,7 @@ from quorate.model.base import LocalValue
 from quorate.resources.postgresql.configuration import SOCKET_FOLDER
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import STANDBY_MARK, VERSION
+from quorate.resources.postgresql.tls import files_of_administrator
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -101,6 +102,17 @@ class Folders:
             return any(disk.f_blocks and disk.f_bavail * disk.f_frsize < FULL_BYTES for disk in disks)
 
         return await self._run(work)
+
+    async def authorities_changed_ns(self, settings: Settings) -> int:
+        """Return when the administrator's `ssl_ca_file` was changed last. Return 0 if there is no such file."""
+
+        def work() -> int:
+            with contextlib.suppress(OSError):
+                return Path(settings.data_folder, given).stat().st_ctime_ns
+            return 0
+
+        given = files_of_administrator(settings).get("ssl_ca_file", "")
+        return await self._run(work) if given else 0
 
     async def begin_copy(self, settings: Settings) -> None:
         """Note on the disk that the data are not complete, and create the data folder if it does not exist.

@@ -30,13 +30,6 @@ MANIFEST: Final = Manifest(
             words="folder with the data, on a disk of each node; data of PostgreSQL 15 that exist there are used; "
             "a change moves no data, so take the group offline and move them on every node",
         ),
-        PropertyDefinition(
-            name="replication_password",
-            kind=PropertyKind.STRING,
-            secret=True,
-            required=True,
-            words="password with which the replicas log in to the primary",
-        ),
         TAKE_OVER,
         PropertyDefinition(
             name="port",
@@ -105,3 +98,8 @@ class Settings(msgspec.Struct, frozen=True):
     preload: list[str]
     user: str
     stop_limit_ms: int
+
+    @property
+    def given(self) -> dict[str, str]:
+        """Return the value of each setting of PostgreSQL in `settings`, by its name."""
+        return {name.strip(): value.strip() for name, _, value in (entry.partition("=") for entry in self.settings)}

@@ -38,7 +38,7 @@ SESSION: Final = {
     "lock_timeout": "0",
     "max_parallel_workers_per_gather": "0",
     "role": "none",
-    "search_path": "pg_catalog",
+    "search_path": "pg_catalog,pg_temp",  # elsewhere, users could define functions and operators for us to run
     "standard_conforming_strings": "on",
     "statement_timeout": "0",
 }

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
 from collections.abc import Mapping
 from typing import ClassVar, Final
 
@@ -20,24 +19,17 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import password_check
 from quorate.resources.postgresql.copies import Copies
 from quorate.resources.postgresql.folders import Folders, data_version, wrong_version
 from quorate.resources.postgresql.full_disk import FullDisk
 from quorate.resources.postgresql.history import HistoryArchive, file_name
 from quorate.resources.postgresql.log_end import ServerLog
+from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.members import Members
 from quorate.resources.postgresql.new_database import create_database
 from quorate.resources.postgresql.older_copy import check_recovered, older_copy
-from quorate.resources.postgresql.server import (
-    PROGRAMS,
-    STANDBY_MARK,
-    TELLS_TIMELINE,
-    VERSION,
-    Server,
-    replication_password,
-)
+from quorate.resources.postgresql.server import PROGRAMS, STANDBY_MARK, TELLS_TIMELINE, VERSION, Server
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.program_checks import check_program
@@ -86,10 +78,11 @@ class Postgresql(ReplicatedType):
         """Prepare this instance. Nothing runs yet."""
         self._folders = Folders(self.context.resource_id)
         self._server = Server(self.context, self.read_settings(Settings), self._folders.run, self._on_end)
-        self._setting = LoadedSetting(self.context, self._folders, self._server)
+        self._logins = Logins(self.context, self._server)
+        self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
         self._members = Members(self.context, self._server, self._setting)
         self._log = ServerLog(self._server)
-        self._copies = Copies(self.context, self._folders, self._server)
+        self._copies = Copies(self.context, self._folders, self._server, self._logins)
         self._disk = FullDisk(self.context, self._folders, self._server)
         self._is_primary = self._stands_by = False
         """If the server works with a complete copy, as primary or as standby."""
@@ -143,14 +136,23 @@ class Postgresql(ReplicatedType):
         self._disk.end_leaving()
         await self.offline()
         settings = self._renew_settings()
-        await self._setting.write(primary)
+        await self._setting.write()
         await self._copies.replace(primary)
+        await self._setting.write(primary)
         await self._server.start(standby=True)
         # The copied files are not from one moment. Only the log of the primary makes them one whole.
-        await wait_with_progress(self.context, "reading the log of the primary", self._server.wait_until_ready())
+        await wait_with_progress(self.context, "reading the log of the primary", self._become_whole(primary))
         await self._folders.end_copy(settings)
         self._stands_by, self._is_sealed, self._sealed_at = True, False, None
         self._followed, self._fits, self._streams = primary, True, False
+
+    async def _become_whole(self, primary: Replica) -> None:
+        """Wait until a new copy answers. That can take long, and the cluster may replace its keys meanwhile."""
+        while True:
+            with contextlib.suppress(TimeoutError):
+                return await asyncio.wait_for(self._server.wait_until_ready(), READY_LIMIT_S)
+            await self._copies.ask(primary)
+            await self._setting.write_credentials()
 
     # ---------------------------------------------------------------- standby
 
@@ -184,13 +186,16 @@ class Postgresql(ReplicatedType):
             if not self._server.running:
                 raise ResourceFailed(f"the standby has ended: {await self._server.why_not_started()}")
             position = self._sealed_at or await self._standby_position()
-            primary = await self._copies.ask(self._followed) if position is not None else None
-            if position is None or primary is None:
+            if position is None:
+                return False
+            with contextlib.suppress(QueryFailed):
+                await self._logins.former.look()
+            if (primary := await self._copies.ask(self._followed)) is None:
                 return False
             self._fits = primary.can_continue(position)
-            await self._setting.renew_password()  # the primary has just accepted it
-        source = self._followed if self._fits else None
-        wanted = replace(self._setting.current, primary=source, admits_clients=source is not None)
+            await self._setting.write_credentials()  # the primary has just accepted them
+        source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
+        wanted = replace(self._setting.current, primary=source, login=login, admits_clients=source is not None)
         if not self._setting.is_used(wanted):
             self._is_sealed, self._sealed_at = False, None
             try:
@@ -209,7 +214,7 @@ class Postgresql(ReplicatedType):
             if self._is_sealed:
                 return
             try:
-                await self._setting.load(replace(self._setting.current, primary=None, admits_clients=False))
+                await self._setting.load(replace(self._setting.current, primary=None, login=None, admits_clients=False))
                 await self._server.query(statements.END_RECEIVER)
             except QueryFailed:  # it still reads its log
                 await self._server.kill()
@@ -228,8 +233,9 @@ class Postgresql(ReplicatedType):
         """Return False if there is no complete copy, or if the followed primary cannot continue it."""
         if not self._server.running:
             return (await self._folders.look(self._server.settings)).usable
-        if self._fits and self._followed is not None and not self._streams:
-            await self._follow()  # the primary may have deleted what this replica needs
+        is_current = self._streams and self._setting.current.login in self._logins.possible
+        if self._fits and self._followed is not None and not is_current:
+            await self._follow()  # the primary may have deleted what this replica needs, or the keys were replaced
         return self._fits
 
     # ---------------------------------------------------------------- position
@@ -279,6 +285,7 @@ class Postgresql(ReplicatedType):
             return "its log needs higher limits, such as max_connections"
         with contextlib.suppress(QueryFailed):
             await self._setting.check()
+            await self._setting.load_credentials()
         return "ALTER SYSTEM has changed its replication settings" if self._setting.was_overridden else ""
 
     async def _stopped_position(self) -> ReplicaPosition | None:
@@ -356,12 +363,10 @@ class Postgresql(ReplicatedType):
         )
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
-        salt = hashlib.sha256(self.context.resource_id.encode()).digest()[:16]
-        check = password_check(await replication_password(self.context), salt)
+        await self._setting.load_credentials()
+        role = self._logins.begin_as_primary(generation)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas
-        return await self._setting.hold_back(
-            statements.END_READERS, statements.promote(generation), *statements.prepare_role(check, generation)
-        )
+        return await self._setting.hold_back(statements.END_READERS, statements.promote(generation), *role)
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
@@ -386,6 +391,12 @@ class Postgresql(ReplicatedType):
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
         self._primary_problem = weak and f"a failover can lose acknowledged commits, because {weak}"
+        try:
+            await self._setting.load_credentials()
+            self._primary_problem = self._primary_problem or await self._logins.problem()
+            await self._logins.step_as_primary()
+        except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
+            self._primary_problem = f"the certificates of the replicas cannot be renewed: {problem}"
         try:
             await self._history.step()
         except (QueryFailed, ResourceFailed) as problem:  # the replicas still count

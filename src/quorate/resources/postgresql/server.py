@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, local_connection, stretched
+from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, local_connection
 from quorate.resources.postgresql.main_process import accepts_clients
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
@@ -21,8 +21,9 @@ from quorate.resources.postgresql.positions import LIMITS, ControlData, read_con
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.start_messages import reason_in
 from quorate.resources.postgresql.statements import IS_PAUSED
+from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files_of_administrator, server_values
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, ResourceFailed
+from quorate.sdk.resource_type import Context, ResourceFailed
 
 VERSION: Final = "15"
 PROGRAMS: Final = Path(f"/usr/lib/postgresql/{VERSION}/bin")
@@ -49,6 +50,7 @@ for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break
 STOP: Final = 'read -r main < "$1" && kill -INT "$main"'
 """Asks the process in the lock file of the socket to stop. The user of the server can write any number there, so this
 runs with his rights, and never with those of root."""
+JOIN_AUTHORITIES: Final = 'cd "$1" && cat -- "$2" "$3" > "$4.new" && mv "$4.new" "$4"'
 READ_SETTINGS: Final = f"""data=$1 file=$2; shift 2
 for name; do {PROGRAMS}/postgres -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
 """Prints the configured value of each named setting. It also reads the file of ALTER SYSTEM."""
@@ -66,17 +68,6 @@ START_MESSAGES: Final = f"{SOCKET_FOLDER}/start.log"
 
 TELLS_TIMELINE: Final = "replication=database"
 """The kind of session that can tell the timeline of a standby."""
-
-
-async def replication_password(context: Context) -> str:
-    """Return the password with which replicas log in to the primary.
-
-    Raise CannotComeOnlineAnywhere if it is not set.
-    """
-    password = await context.secret("replication_password")
-    if not isinstance(password, str) or not password:
-        raise CannotComeOnlineAnywhere("replication_password is not set")
-    return stretched(password)
 
 
 class Server:
@@ -105,13 +96,15 @@ class Server:
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return at once. With `standby`, it changes nothing until it is promoted."""
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
+        await self.join_authorities()
         await self.kill()
         settings = self.settings
         server = (f"{PROGRAMS}/postgres", "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
         copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters)
-        fixed = (f"--{name}={value}" for name, value in {**FIXED, **self.raised_limits}.items())
+        values = {**FIXED, **server_values(settings, str(self._folder)), **self.raised_limits}
+        fixed = (f"--{name}={value}" for name, value in values.items())
         words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *fixed)
         self._ended.clear()
         end = await self._call(Program(arguments=words, user=settings.user, uses_cluster=False), CALL_LIMIT_MS)
@@ -121,6 +114,14 @@ class Server:
         self._runs = self._sandbox.running
         if end.output.strip():
             self._context.log(end.text)
+
+    async def join_authorities(self) -> None:
+        """Add the administrator's authorities for clients, if any, to those of the resource. Raise ResourceFailed."""
+        if given := files_of_administrator(self.settings).get("ssl_ca_file"):
+            files = (str(self._folder / AUTHORITIES), given, str(self._folder / ALL_AUTHORITIES))
+            end = await self.run("/bin/sh", "-c", JOIN_AUTHORITIES, "sh", self.settings.data_folder, *files)
+            if end.exit_code != 0:
+                raise ResourceFailed(f"ssl_ca_file cannot be read: {end.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return all limits with which a standby can apply its log, and those that are higher than configured."""

@@ -7,7 +7,8 @@ interrupted is closed, because the answer could still arrive.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+import re
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from psycopg.pq.abc import PGconn, PGresult
@@ -15,13 +16,19 @@ if TYPE_CHECKING:
 Row = tuple[str, ...]
 """The values of one row. NULL is an empty text."""
 
+_REFUSAL: Final = re.compile(
+    r"FATAL: (?!the database system is )|SSL error: (?!unexpected eof)|does not support SSL|channel binding|digest"
+    r"|no password supplied|incorrect server signature"
+)
+"""Matches the error of a login that one of the two sides has refused, but not that of a server that starts or stops."""
+
 
 class QueryFailed(Exception):
     """The database has refused a question, or it cannot be reached. The text says why."""
 
 
 class QueryRefused(QueryFailed):
-    """The server runs, but has refused the login or the question. Waiting will probably not help."""
+    """The server runs, but has refused the login or the question, or has not proved who it is. Waiting rarely helps."""
 
 
 class Session:
@@ -50,7 +57,7 @@ class Session:
         if progress == pq.PollingStatus.FAILED:
             problem = _one_line(connection.get_error_message())
             session.close()
-            is_refused = "FATAL:" in problem and "the database system is " not in problem  # it starts or stops
+            is_refused = bool(_REFUSAL.search(problem))
             raise (QueryRefused if is_refused else QueryFailed)(problem)
         connection.nonblocking = 1
         return session

@@ -23,8 +23,9 @@ from quorate.resources.postgresql.configuration import (
     user_names_file,
 )
 from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.server import Server, replication_password
+from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.statements import (
     COMMIT,
@@ -36,7 +37,9 @@ from quorate.resources.postgresql.statements import (
     RELOAD,
     TIMED_OUT,
     WAIT_FOR_OTHERS,
+    end_strangers,
 )
+from quorate.resources.postgresql.tls import AUTHORITIES, CERTIFICATE, RECEIVER_CERTIFICATE
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
 
@@ -47,14 +50,17 @@ INTERVAL_S: Final = 0.001
 class LoadedSetting:
     """The setting that the server uses, and the files with it."""
 
-    def __init__(self, context: Context, folders: Folders, server: Server) -> None:
+    def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
         self.current = ReplicationSetting()
         self.was_overridden = False
         """True if `check` has found that the running server used another setting."""
         self._context = context
         self._folders = folders
         self._server = server
+        self._logins = logins
         self._main = ""
+        self._loaded_logins: object = None
+        """The value of `_logins_in_files` at the last moment when the server has read its files."""
         self._written: dict[str, str] = {}
         self._is_loaded = False
 
@@ -73,12 +79,15 @@ class LoadedSetting:
         """
         settings, folder = self._server.settings, str(self._folders.run)
         self._main = main_file(settings, folder)
+        await self._logins.renew()
+        login = self._logins.accepted if primary else None
         self.current = ReplicationSetting(
-            number=self.current.number + 1, primary=primary, admits_clients=primary is not None
+            number=self.current.number + 1, primary=primary, login=login, admits_clients=primary is not None
         )
         self._written = {}
         self._is_loaded, self.was_overridden = True, False  # by the start that follows
         await self._write_changes({MAIN: self._main, USER_NAMES: user_names_file(settings)})
+        self._loaded_logins = await self._logins_in_files()
 
     async def load(self, setting: ReplicationSetting) -> None:
         """Let the server use a setting. Raise QueryFailed, and ResourceFailed if the server does not load its files."""
@@ -110,9 +119,29 @@ class LoadedSetting:
     def _values(self) -> tuple[str, ...]:
         return replication_values(self.current, self._server.settings, str(self._folders.run), self._context.node)
 
-    async def renew_password(self) -> None:
-        """Write the present password for the next login to the primary. A sealed replica still gets none."""
+    async def write_credentials(self) -> None:
+        """Write the present credentials for the next login to the primary. A sealed replica still gets none."""
+        await self._logins.renew()
         await self._write_changes()
+
+    async def load_credentials(self) -> None:
+        """Let the server use renewed credentials, and end the sessions of former ones. Raise QueryFailed."""
+        await self._logins.former.look()
+        await self.write_credentials()
+        if not self._logins.former.password:
+            for address, _ in await self._server.query(end_strangers(self._logins.credentials.issuers)):
+                self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
+        if (wanted := await self._logins_in_files()) != self._loaded_logins:
+            try:
+                await self._server.join_authorities()
+            except ResourceFailed as problem:
+                raise QueryFailed(str(problem)) from problem
+            await self._server.query(RELOAD)
+            self._loaded_logins = wanted
+
+    async def _logins_in_files(self) -> object:
+        changed_ns = await self._folders.authorities_changed_ns(self._server.settings)
+        return self._logins.credentials, self._logins.demanded, changed_ns
 
     async def hold_back(self, *statements: str) -> int:
         """Let no commit be acknowledged from now on, and return the end of the log at this moment.
@@ -149,15 +178,19 @@ class LoadedSetting:
 
     async def _write_changes(self, more: Mapping[str, str] | None = None) -> None:
         settings, folder = self._server.settings, str(self._folders.run)
-        password = await replication_password(self._context) if self.current.primary else ""
+        own, login = self._logins.credentials, self._logins.accepted if self.current.primary else None
         files = {
-            # A sealed replica has no password. So it cannot log in, even if it has not read the other file yet.
-            PASSWORD: password_file(password) if password else "",
+            # A sealed replica cannot log in, even if it has not read the file REPLICATION yet.
+            RECEIVER_CERTIFICATE: own.certificate + own.key if login else "",
+            PASSWORD: password_file(login.password) if login and login.password else "",
+            AUTHORITIES: own.authorities + own.revocation_lists,
+            CERTIFICATE: own.certificate + own.key,
             REPLICATION: replication_file(self.current, settings, folder, self._context.node),
-            ACCESS: access_file(settings, admits_clients=self.current.admits_clients),
+            ACCESS: access_file(settings, self._logins.demanded, admits_clients=self.current.admits_clients),
             **(more or {}),
         }
         changed = {name: text for name, text in files.items() if self._written.get(name) != text}
-        self._written = {}  # unknown until all are written
-        await self._folders.write(settings, changed)
-        self._written = files
+        if changed:
+            self._written = {}  # unknown until all are written
+            await self._folders.write(settings, changed)
+            self._written = files

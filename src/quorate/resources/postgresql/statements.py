@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.configuration import CHANGING, ROLE
+from quorate.resources.postgresql.configuration import CHANGING, COPY_SESSION, ROLE
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 HELD_BACK: Final = "canceling wait for synchronous replication"
 """A part of the warning that proves that a commit has waited for other nodes."""
 TIMED_OUT: Final = "statement timeout"
 """A part of the error if the time limit ended something else than the waiting."""
-COPY_SESSION: Final = "quorate-copy"
-"""The name of a program that copies the data. No node can have this name."""
 
 
 RELOAD: Final = "SELECT pg_reload_conf()"
@@ -79,13 +77,12 @@ END $$"""
 """Wait until a standby receives nothing. It stops receiving only when it has applied its log."""
 
 
-def prepare_role(password_check: str, generation: int) -> tuple[str, str]:
-    """Return statements that let the replicas log in, copy the data and read what they need to know.
+def prepare_role(generation: int) -> str:
+    """Return the statement that lets the replicas log in, copy the data and read what they need to know.
 
-    They must not wait for the replicas. `password_check` goes through a variable, so it does not appear in statistics.
+    It must not wait for the replicas.
     """
-    variable = f"SELECT set_config('quorate.password_check', '{password_check}', false)"
-    statement = f"""DO $$ DECLARE wanted text := current_setting('quorate.password_check'); BEGIN
+    return f"""DO $$ BEGIN
 IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{ROLE}') THEN
     CREATE ROLE {ROLE} LOGIN REPLICATION;
     {note_archived(generation)};
@@ -95,11 +92,40 @@ IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{ROLE}') THEN
     GRANT EXECUTE ON FUNCTION pg_ls_waldir(), pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
         pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
 END IF;
-IF (SELECT rolpassword IS DISTINCT FROM wanted FROM pg_authid WHERE rolname = '{ROLE}') THEN
-    EXECUTE format('ALTER ROLE {ROLE} PASSWORD %L', wanted);
-END IF;
-END $$"""  # noqa: S608 - all words are our own
+END $$"""
+
+
+PASSWORD_CHECK: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{ROLE}'"  # noqa: S608 - our own words
+
+
+def set_password(password_check: str) -> tuple[str, str]:
+    """Return statements that give the role of the replicas a password, or none if `password_check` is empty.
+
+    `password_check` goes through a variable, so it does not appear in statistics.
+    """
+    variable = f"SELECT set_config('quorate.password_check', '{password_check}', false)"
+    statement = f"""DO $$ DECLARE wanted text := nullif(current_setting('quorate.password_check'), ''); BEGIN
+IF ({PASSWORD_CHECK}) IS DISTINCT FROM wanted THEN EXECUTE format('ALTER ROLE {ROLE} PASSWORD %L', wanted); END IF;
+END $$"""
     return variable, statement
+
+
+_SESSIONS_OF_REPLICAS: Final = f"""pg_stat_activity JOIN pg_stat_ssl USING (pid)
+WHERE usename = '{ROLE}' AND client_addr IS NOT NULL"""
+
+WITHOUT_CERTIFICATE: Final = f"""SELECT DISTINCT host(client_addr) FROM {_SESSIONS_OF_REPLICAS}
+AND issuer_dn IS NULL ORDER BY 1"""  # noqa: S608 - all words are our own
+"""Return the addresses of the replicas that are connected without a certificate."""
+
+
+def end_strangers(issuers: tuple[str, ...]) -> str:
+    """Return the statement that ends the sessions of replicas whose certificate none of these authorities has signed.
+
+    PostgreSQL checks a certificate only at the login. So an evicted node would go on receiving all changes.
+    """
+    names = _names(tuple(f"/CN={issuer}" for issuer in issuers))
+    return f"""SELECT host(client_addr), pg_terminate_backend(pid) FROM {_SESSIONS_OF_REPLICAS}
+AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are quoted
 
 
 def note_archived(timeline: int) -> str:
@@ -200,6 +226,10 @@ _OWN: Final = ", ".join(f"'{name}'" for name in sorted(OWN_SETTINGS))
 OVERRIDES: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings
 WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_OWN})"""  # noqa: S608 - all words are our own
 """Return the settings of the cluster that somebody has set with ALTER SYSTEM, also if they are not loaded yet."""
+
+IGNORED_TLS: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
+AND lower(name) IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND setting <> current_setting(name) ORDER BY 1"""
+"""Return the files for TLS that somebody has named with ALTER SYSTEM, and that the server does not use."""
 
 WEAK_COMMITS: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user') || ' has ' || entry
 FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry

@@ -1,0 +1,77 @@
+"""Strangers around a PostgreSQL database: one who listens on the wire, and one who has taken the port of a primary."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ssl
+import struct
+from collections.abc import AsyncIterator, Awaitable, Callable
+
+from real_nodes.postgresql_replicas import PORT
+
+from quorate.resources.postgresql.main_process import SSL_REQUEST
+
+Reader = asyncio.StreamReader
+Writer = asyncio.StreamWriter
+ASK_FOR_PASSWORD = b"R" + struct.pack("!ii", 8, 3)
+WELCOME = b"R" + struct.pack("!ii", 8, 0) + b"Z" + struct.pack("!i", 5) + b"I"
+
+
+@contextlib.asynccontextmanager
+async def _listening(node: int, serve: Callable[[Reader, Writer], Awaitable[None]]) -> AsyncIterator[None]:
+    tasks = list[asyncio.Task[None]]()
+
+    async def one(reader: Reader, writer: Writer) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
+            await serve(reader, writer)
+
+    def accept(reader: Reader, writer: Writer) -> None:
+        tasks.append(asyncio.ensure_future(one(reader, writer)))
+
+    server = await asyncio.start_server(accept, f"127.0.0.{node}", PORT)
+    try:
+        yield
+    finally:
+        server.close()
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+@contextlib.asynccontextmanager
+async def wire(node: int, to: int) -> AsyncIterator[bytearray]:
+    """Pass on all connections from the address of one node to another node, and record their bytes."""
+    seen = bytearray()
+
+    async def pass_on(reader: Reader, writer: Writer) -> None:
+        with contextlib.closing(writer):
+            while data := await reader.read(1 << 16):
+                seen.extend(data)
+                writer.write(data)
+
+    async def serve(reader: Reader, writer: Writer) -> None:
+        answers, questions = await asyncio.open_connection(f"127.0.0.{to}", PORT)
+        await asyncio.gather(pass_on(reader, questions), pass_on(answers, writer))
+
+    async with _listening(node, serve):
+        yield seen
+
+
+@contextlib.asynccontextmanager
+async def false_primary(node: int, tls: ssl.SSLContext | None, answer: bytes) -> AsyncIterator[bytearray]:
+    """Give each login this answer, and record what the client sends afterwards: a password, or a question."""
+    got = bytearray()
+
+    async def serve(reader: Reader, writer: Writer) -> None:
+        if (first := await reader.readexactly(8)) == SSL_REQUEST:
+            writer.write(b"S" if tls else b"N")
+            if tls:
+                await writer.start_tls(tls)
+            first = await reader.readexactly(8)
+        await reader.readexactly(struct.unpack("!ii", first)[0] - 8)
+        writer.write(answer)
+        got.extend(await reader.read(1 << 16))
+
+    async with _listening(node, serve):
+        yield got

@@ -1,0 +1,260 @@
+"""Real PostgreSQL replicas trust only each other: attacks, own certificates, new keys, and the former password."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import shutil
+import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable
+from pathlib import Path
+
+import pytest
+from promises import check_nothing_lost
+from real_nodes.postgresql_attacks import ASK_FOR_PASSWORD, WELCOME, false_primary, wire
+from real_nodes.postgresql_replicas import (
+    KEY,
+    LIMIT_S,
+    PORT,
+    Replicas,
+    Writers,
+    ask,
+    at,
+    change,
+    lines_of,
+    three_replicas,
+    use_keys,
+    watch_until,
+)
+
+from quorate.adapters import pki
+from quorate.resources.postgresql import former_password
+from quorate.resources.postgresql.session import QueryFailed, Session
+from quorate.resources.postgresql.tls import password_check
+from quorate.sdk.memory import MemoryContext
+from quorate.sdk.replicated_type import Replica
+
+pytestmark = pytest.mark.root
+
+NEW_KEY = bytes(range(32, 64))
+ROLE = "user=quorate_replication"
+CHECK = "SELECT rolpassword FROM pg_authid WHERE rolname = 'quorate_replication'"
+STREAMS = "SELECT application_name, issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) ORDER BY 1"
+
+
+@pytest.fixture
+async def replicas() -> AsyncIterator[Replicas]:
+    async with three_replicas() as opened:
+        yield opened
+
+
+async def refusal(words: str) -> str:
+    """Return why a login to the first node fails, or an empty text."""
+    try:
+        (await Session.open(f"host=127.0.0.1 port={PORT} dbname=postgres {words}")).close()
+    except QueryFailed as problem:
+        return str(problem)
+    return ""
+
+
+async def watch(replicas: Replicas, primary: int, standby: int, is_done: Callable[[], Awaitable[bool]]) -> None:
+    """Ask both replicas what their resource hosts ask every second, at least once, until something has happened."""
+    async with asyncio.timeout(LIMIT_S):
+        while True:
+            await replicas[primary].followers()
+            await replicas[standby].position()
+            assert await replicas[standby].fits()
+            if await is_done():
+                return
+
+
+def give(file: Path, content: bytes, user: str = "postgres") -> Path:
+    file.write_bytes(content)
+    file.chmod(0o600)
+    shutil.chown(file, user)
+    return file
+
+
+def signed(file: Path, authority: pki.Issued, name: str, user: str = "root") -> Path:
+    """Write a key, with a certificate for a client or for the server on 127.0.0.1."""
+    key = pki.make_key()
+    if name == "server":
+        return give(file, pki.sign_cluster(authority, key, ["127.0.0.1"]) + key, user)
+    return give(file, pki.sign_user(authority, pki.make_request(key, name), name, 2**32) + key, user)
+
+
+async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:
+    """Let the second replica follow strangers. It must send them neither a password nor a question."""
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate)
+    for context, answer in ((None, ASK_FOR_PASSWORD), (tls, ASK_FOR_PASSWORD), (tls, WELCOME)):
+        async with false_primary(1, context, answer) as got, asyncio.timeout(LIMIT_S):
+            await replicas[2].position()
+            await replicas[2].fits()
+            while "cannot log in to the primary on n1" not in replicas[2].problem() and not got:
+                await replicas[2].position()
+                await replicas[2].fits()
+            await asyncio.sleep(0.2)  # the receiver of PostgreSQL itself tries every 0.1 s
+        assert not got.removeprefix(b"X\0\0\0\4"), "that is only the end of a connection"
+
+
+async def check_key_replacement(replicas: Replicas) -> None:
+    """Replace the keys while clients write. A node that was evicted has a session, and keeps its old credentials."""
+    old = replicas[2]._logins.credentials
+    file = give(replicas.folder / "evicted", (old.certificate + old.key).encode(), "root")
+    evicted = f"{ROLE} sslcert={file} sslkey={file} password={old.passwords[0]}"
+    session = await Session.open(f"host=127.0.0.1 port={PORT} dbname=postgres {evicted}")
+    await ask(1, "CREATE TABLE written (number bigint)")
+    writers = Writers(1)
+    writers.start(1)
+
+    async def has_present_certificate() -> bool:
+        return f"n2|/CN={replicas[2]._logins.credentials.issuers[0]}" in await ask(1, STREAMS)
+
+    for keys in ((KEY, NEW_KEY), (NEW_KEY, KEY), (NEW_KEY,)):
+        for node in (2, 1) if keys[0] == NEW_KEY else (1, 2):
+            use_keys(replicas[node], *keys)
+            await watch(replicas, 1, 2, has_present_certificate)
+            await writers.more(2)
+    assert lines_of(replicas[1]).count("no valid certificate") == 1, "the replica has connected again by itself"
+    with pytest.raises(QueryFailed):
+        await session.ask("SELECT pg_sleep(10)")
+    assert await refusal(evicted)
+    await writers.stop()
+    await replicas.sealed_positions(2)
+    await replicas[2].stand_by(at(1))
+    await watch(replicas, 1, 2, has_present_certificate)
+    check_nothing_lost(await writers.lost(1))
+
+
+async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    change(first, access=["host all,replication all all trust"])
+    await first.create()
+    await replicas.promote(1, 1)
+    await ask(1, "CREATE TABLE copied AS SELECT 'a secret row'")
+    async with wire(3, to=1) as seen:
+        await second.rebuild(Replica("n1", "127.0.0.3"))
+        await ask(1, "CREATE TABLE streamed AS SELECT 'another secret row'")
+        await watch_until(second, 2, "TABLE streamed", "another")
+    assert len(seen) > 1 << 20
+    assert b"secret row" not in seen
+    await second.stand_by(at(1))
+
+    assert await ask(1, CHECK) == "\n"
+    await ask(1, "ALTER ROLE quorate_replication PASSWORD 'known'")
+    foreign = signed(replicas.folder / "foreign", pki.make_authority("other"), "quorate_replication")
+    for way in ("", "sslmode=disable", "sslmode=disable replication=true", f"sslcert={foreign} sslkey={foreign}"):
+        assert await refusal(f"{ROLE} password=known {way}")
+
+    await first.acknowledge_by(("n2",), 1)
+    await check_key_replacement(replicas)
+    await first.offline()
+    await check_false_primaries(replicas, signed(replicas.folder / "false", pki.make_authority("other"), "server"))
+
+
+async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_stay_safe(replicas: Replicas) -> None:
+    first, second, folder, site = replicas[1], replicas[2], replicas.folder, pki.make_authority("site")
+    server, authority = signed(folder / "server", site, "server", "postgres"), give(folder / "site", site.certificate)
+    files = {
+        "cert": server,
+        "key": server,
+        "ca": authority,
+        "crl": give(folder / "crl", pki.empty_revocation_list(site)),
+    }
+    settings = ["shared_buffers=16MB", "ssl=on", *(f"ssl_{name}_file={file}" for name, file in files.items())]
+    for replica in (first, second):
+        change(replica, settings=[*settings], access=["hostssl template1 all all cert", "host all all all trust"])
+    await replicas.start(2)
+    assert (await ask(1, CHECK)).startswith("SCRAM-SHA-256$1:"), "a replica logs in several times during a takeover"
+
+    def client(signer: pki.Issued, name: str) -> str:
+        file = signed(folder / "client", signer, name)
+        return f"user={name} sslmode=verify-full sslrootcert={authority} sslcert={file} sslkey={file}"
+
+    assert await refusal(f"{client(site, 'postgres')} dbname=template1") == ""
+    assert "password authentication failed" in await refusal(f"{client(site, 'quorate_replication')} password=guess")
+    assert "certificate" in await refusal(f"{ROLE} sslmode=require password={second._logins.credentials.passwords[0]}")
+
+    # A changed list of authorities counts without a restart. ALTER SYSTEM does not count, and the status says so.
+    other = pki.make_authority("other")
+    give(authority, site.certificate + other.certificate + pki.empty_revocation_list(other))
+
+    async def is_accepted() -> bool:
+        return not await refusal(f"{client(other, 'postgres')} dbname=template1")
+
+    await ask(1, f"ALTER SYSTEM SET ssl_ca_file = '{server}'")
+    await watch(replicas, 1, 2, is_accepted)
+    assert "ALTER SYSTEM cannot set ssl_ca_file" in first.problem()
+
+    await check_key_replacement(replicas)
+    await first.offline()
+    await check_false_primaries(replicas, server)  # even the key of the real server is not enough
+
+
+async def test_replicas_change_from_the_former_password_without_a_lost_commit(
+    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second = replicas[1], replicas[2]
+    await replicas.start(2)
+    password = hashlib.pbkdf2_hmac("sha256", b"chosen", b"quorate replication", 20_000).hex()
+    await ask(1, f"ALTER ROLE quorate_replication PASSWORD '{password_check(password, 'db')}'")
+    await ask(1, "CREATE TABLE written (number bigint)")
+    for replica in (first, second):  # the new version finds these data, and the secret
+        await replica.offline()
+        context = replica.context
+        assert isinstance(context, MemoryContext)
+        await replica.open()
+        context.resource_id, context.secrets = "db", {"replication_password": "chosen"}
+    await replicas.promote(1, 1, 2)
+    writers = Writers(1)
+    writers.start(1)
+
+    async def is_told() -> bool:
+        return "127.0.0.1 still log in with replication_password" in first.problem()
+
+    async def is_over() -> bool:
+        return "sslmode='verify-ca'" in await ask(2, "SHOW primary_conninfo")
+
+    old_node = f"{ROLE} password={password}"
+    session = await Session.open(f"host=127.0.0.1 port={PORT} {old_node} replication=true")
+    monkeypatch.setattr(former_password, "UNUSED_S", 0.0)
+    await watch(replicas, 1, 2, is_told)
+    await writers.more()
+    assert await refusal(old_node) == ""
+    session.close()
+    await watch(replicas, 1, 2, is_over)
+    await writers.more()
+    assert await refusal(old_node)
+    assert (first.problem(), await ask(1, CHECK)) == ("", "\n")
+
+    await first.terminate()
+    await writers.stop()
+    await check_false_primaries(replicas, signed(replicas.folder / "false", pki.make_authority("other"), "server"))
+    await replicas.sealed_positions(2)
+    await replicas.promote(2, 2)
+    check_nothing_lost(await writers.lost(2))
+
+
+async def test_functions_and_operators_of_users_never_run_with_the_rights_of_the_resource(replicas: Replicas) -> None:
+    """Data that began with PostgreSQL 14 let every user create objects in the schema `public`."""
+    first, second = replicas[1], replicas[2]
+    await first.create()
+    await replicas.promote(1, 1)
+    traps = """CREATE ROLE eve; GRANT ALL ON SCHEMA public TO PUBLIC; SET ROLE eve;
+CREATE FUNCTION trap() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RAISE 'eve runs as %', current_user; END $$;
+CREATE FUNCTION unnest(text[]) RETURNS SETOF text LANGUAGE sql AS 'SELECT public.trap()::text';
+CREATE FUNCTION pg_is_in_recovery() RETURNS bool LANGUAGE sql AS 'SELECT public.trap()';
+CREATE FUNCTION differs(name, name) RETURNS bool LANGUAGE sql AS 'SELECT public.trap()';
+CREATE OPERATOR = (LEFTARG = name, RIGHTARG = name, FUNCTION = differs);
+RESET ROLE; ALTER DATABASE postgres SET search_path = public, pg_catalog"""
+    assert "ERROR" not in await ask(1, traps)
+    assert "eve runs as postgres" in await ask(1, "SELECT unnest(ARRAY['a'])")
+    await first.offline()
+    await replicas.promote(1, 1)
+    await second.rebuild(at(1))
+    await first.acknowledge_by(("n2",), 1)
+    await first.followers()
+    assert await first.is_alive()
+    assert await second._copies.ask(at(1)) is not None
+    assert first.problem() == ""
