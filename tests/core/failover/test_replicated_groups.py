@@ -606,6 +606,17 @@ def test_new_group_waits_for_the_node_with_the_data_and_begins_there(has_reporte
     assert {state.data for state in cluster.replicas.values()} == {"data of 3"}
 
 
+def test_new_group_that_is_started_on_another_node_creates_no_data_on_its_first_owner() -> None:
+    cluster = ReplicatedCluster()
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
+    cluster.run()
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True, move=Move(id="m", to=2)))
+    cluster._own(1, cluster._group_owners[1])  # the owner sees the request before the coordinator
+    cluster.run()
+    assert [state.data for state in cluster.replicas.values()] == ["data of 2"] * 3
+    assert cluster.view.assignments["g"].record.owner == 2
+
+
 def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
     cluster = ReplicatedCluster()
     cluster.has_data = {1, 2}

@@ -180,6 +180,11 @@ class Move(Value, frozen=True, kw_only=True):
     starts: bool = False
     """If true, somebody only asked to bring the group online, and its owner could not run it."""
 
+    @property
+    def is_decided_at_once(self) -> bool:
+        """Return True if the coordinator moves the group or refuses this request now. Its owner must start nothing."""
+        return not self.queue and not self.cancels
+
 
 class GroupSetSpec(Value, frozen=True, kw_only=True):
     """The specification of a group set (behaviours 03 §13, behaviours 05 §8)."""

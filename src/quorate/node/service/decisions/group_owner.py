@@ -215,7 +215,7 @@ class GroupOwner:
             self._begun[group] = assignment.number
             return True
         move = self._view.intent(group).move
-        if move is not None and not move.queue and not move.cancels:
+        if move is not None and move.is_decided_at_once:
             # The coordinator decides about the move at once, and could undo a start here (behaviours 03 §6.2).
             return False
         wait = order.wait_of(spec.record, self._starting_here())

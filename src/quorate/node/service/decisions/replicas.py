@@ -143,8 +143,11 @@ class Replicas:
         leads = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "run")
         if leads and known is None:
             may_begin = first_data_obstacle(self._view, spec, self._node) is None
-            if not may_begin or not should_be_online(spec, self._view.intent(spec.group)):
+            intent = self._view.intent(spec.group)
+            if not may_begin or not should_be_online(spec, intent):
                 return
+            if intent.move is not None and intent.move.is_decided_at_once:
+                return  # the next owner would create another database, and this node could never follow it
             if not state.complete:
                 yield Create()
             elif state.is_exact and self._has_reported(spec.id, state.data):
