@@ -6,6 +6,7 @@ import asyncio
 import hashlib
 import shutil
 import ssl
+import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from real_nodes.postgresql_replicas import (
     at,
     change,
     lines_of,
+    postgresql,
     three_replicas,
     use_keys,
     watch_until,
@@ -29,8 +31,11 @@ from real_nodes.postgresql_replicas import (
 
 from quorate.adapters import pki
 from quorate.resources.postgresql import former_password
+from quorate.resources.postgresql.configuration import ReplicationSetting, replication_values
+from quorate.resources.postgresql.folders import RUN_FOLDER
+from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import QueryFailed, Session
-from quorate.resources.postgresql.tls import password_check
+from quorate.resources.postgresql.tls import METHODS, Login, Proof, password_check
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Replica
 
@@ -125,6 +130,14 @@ async def check_key_replacement(replicas: Replicas) -> None:
     await replicas[2].stand_by(at(1))
     await watch(replicas, 1, 2, has_present_certificate)
     check_nothing_lost(await writers.lost(1))
+
+
+@pytest.mark.parametrize("proof", METHODS)
+def test_longest_description_of_a_primary_fits_into_the_buffer_of_postgresql(proof: Proof, tmp_path: Path) -> None:
+    settings = postgresql(1, tmp_path).read_settings(Settings)
+    primary, login = Replica("n1", ":".join(["ffff"] * 8)), Login(proof, "Quorate resource 0123456789abcdef")
+    setting = ReplicationSetting(primary=primary, login=login)
+    assert 0 < len(replication_values(setting, settings, f"{RUN_FOLDER}/{uuid.uuid4()}", "n" * 63)[-1]) < 1024
 
 
 async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Replicas) -> None:

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import FIXED, LOCAL_SESSION, SESSION
+from quorate.resources.postgresql.own_settings import FIXED, LOCAL_SESSION, RECEIVER_SESSION, SESSION
 from quorate.resources.postgresql.tls import CERTIFICATE, METHODS, RECEIVER_CERTIFICATE, Login, Proof, client_values
 from quorate.sdk.replicated_type import Replica
 
@@ -133,17 +133,18 @@ def connection(primary: Replica, login: Login, settings: Settings, folder: str, 
     Every user can see the arguments of a program. So give such a program no `password` here, but in PGPASSWORD.
     """
     own = {"application_name": COPY_SESSION, **({"password": password} if password else {})}
-    return _remote_connection(primary, settings, folder, client_values(login, folder, CERTIFICATE) | own)
+    return _connection(_place(primary, settings, folder) | client_values(login, folder, CERTIFICATE) | own, SESSION)
 
 
 def _receiver_connection(primary: Replica, login: Login, settings: Settings, folder: str, node: str) -> str:
     # The issuer only changes this text. The receiver then connects again, before its former certificate is refused.
     own = {"application_name": node, "fallback_application_name": login.issuer}
-    return _remote_connection(primary, settings, folder, client_values(login, folder, RECEIVER_CERTIFICATE) | own)
+    values = _place(primary, settings, folder) | client_values(login, folder, RECEIVER_CERTIFICATE) | own
+    return _connection(values, RECEIVER_SESSION)
 
 
-def _remote_connection(primary: Replica, settings: Settings, folder: str, more: Mapping[str, str]) -> str:
-    values = {
+def _place(primary: Replica, settings: Settings, folder: str) -> dict[str, str]:
+    return {
         "host": primary.address,
         "port": str(settings.port),
         "user": ROLE,
@@ -151,7 +152,6 @@ def _remote_connection(primary: Replica, settings: Settings, folder: str, more: 
         "passfile": f"{folder}/{PASSWORD}",
         "connect_timeout": "5",
     }
-    return _connection({**values, **more}, SESSION)
 
 
 def local_connection(settings: Settings, folder: str) -> str:

@@ -70,6 +70,10 @@ class Logins:
             return ""
         return password_check(self.former.password or self.credentials.passwords[0], self._context.resource_id)
 
+    def is_final(self, login: Login | None) -> bool:
+        """Return True if a replica that receives changes with this login need not look for another one."""
+        return login is not None and login.proof != "password" and login in self.possible
+
     @property
     def possible(self) -> list[Login]:
         """Return the logins that this replica may try, the likeliest first.
@@ -82,5 +86,4 @@ class Logins:
         logins = [*bound, *plain] if files_of_administrator(self._server.settings) else [*plain, *bound]
         if former:  # with its certificate, a replica shows that it does not need this password
             logins = [Login("bound password", issuer, former), *logins, Login("password", issuer, former)]
-        # A replica returns to a better login as soon as the primary offers one.
         return sorted(logins, key=lambda login: login != self.accepted or login.proof == "password")

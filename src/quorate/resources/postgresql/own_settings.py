@@ -43,6 +43,9 @@ SESSION: Final = {
     "statement_timeout": "0",
 }
 """The settings of every session of the resource, also on other nodes. They replace the defaults that users have set."""
+RECEIVER_SESSION: Final = {name: SESSION[name] for name in ("client_encoding", "idle_session_timeout", "role")}
+"""The settings of the session that receives changes. It can run no SQL, and PostgreSQL cuts `primary_conninfo` after
+1023 bytes without a warning."""
 LOCAL_SESSION: Final = SESSION | {
     "client_min_messages": "error",
     "lc_messages": "C",

@@ -233,7 +233,7 @@ class Postgresql(ReplicatedType):
         """Return False if there is no complete copy, or if the followed primary cannot continue it."""
         if not self._server.running:
             return (await self._folders.look(self._server.settings)).usable
-        is_current = self._streams and self._setting.current.login in self._logins.possible
+        is_current = self._streams and self._logins.is_final(self._setting.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have deleted what this replica needs, or the keys were replaced
         return self._fits
