@@ -141,6 +141,40 @@ def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenari
     trial.wait_for_replicas()
 
 
+def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    former, question = str(primary_of(scenario)), "SELECT pg_postmaster_start_time()"
+    began = answer_of(scenario, former, question)
+    scenario.cli(1, "node", "upgrade", former, "--wait")
+    scenario.cli(1, "resource", "set", "postgres", "--standbys", "1")  # the primary must still get its orders
+    counted = "SELECT count(*) FROM pg_stat_replication WHERE sync_priority > 0"
+    scenario.until("one replica counts", lambda: answer_of(scenario, former, counted) == "1\n")
+    assert answer_of(scenario, former, question) == began
+    scenario.cli(1, "resource", "set", "postgres", "--standbys", "2")
+    trial.wait_for_replicas()
+    scenario.cli(1, "group", "move", "db", "--to", "node2" if former != "node2" else "node3", "--wait")
+    trial.wait_for_replicas()
+
+
+@pytest.mark.soak
+def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    primary, question = primary_of(scenario), "SELECT issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)"
+    (former,) = set(answer_of(scenario, primary, question).splitlines())
+
+    def has_new_certificates() -> bool:
+        issuers = answer_of(scenario, primary, question).splitlines()
+        return len(issuers) == 2 and former not in issuers
+
+    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+        scenario.cli(1, "cluster", "replace-keys", "--wait")
+        scenario.until("both replicas have new certificates", has_new_certificates)
+        assert clients.can_write()
+        check_nothing_lost(clients.lost())
+
+
 @pytest.mark.soak
 def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))

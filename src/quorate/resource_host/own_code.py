@@ -76,7 +76,8 @@ class OwnCode:
                 _end_processes(self._group)
                 Path(os.environ[GROUP_VARIABLE]).write_text("0")
                 self._group.rmdir()
-                self._record.unlink()
+                if self._record.read_text() == str(self._group):  # after an upgrade, the file is that of the next host
+                    self._record.unlink()
 
 
 def _remove_old_groups(parent: Path) -> None:

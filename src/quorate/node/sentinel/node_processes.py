@@ -186,6 +186,8 @@ class NodeProcesses:
                 (folder / f"{host}.sock").rename(folder / f"{former}.sock")
                 self.children.rename(child, f"{HOST_PREFIX}{former}", self._host_argv(former))
                 self._holdings_server.holdings.rename_host(host, former)
+                # The next host of this name would kill the control group that this file names, with the former host.
+                (folder / f"{host}.group").rename(folder / f"{former}.group")
         self.run_host("shared", now)
 
     def host_of(self, process: int) -> str:
