@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from pathlib import Path
 
 import pytest
@@ -97,3 +98,20 @@ def test_command_line_warns_only_of_the_properties_that_are_changed(lacking: Two
     assert "not on node2 [node_check_failed at properties.command_line" in lacking.line.printed[-1]
     lacking.line.run(*words, "command_line=/opt/shop --fast", "--set", "user=nobody")
     assert "node_check_failed" not in lacking.line.printed[-1]
+
+
+@pytest.mark.root
+def test_alert_command_and_backup_folder_that_a_user_can_redirect_get_a_warning(
+    nodes: TwoNodes, tmp_path: Path
+) -> None:
+    (home := tmp_path / "home").mkdir()
+    shutil.chown(home, "nobody")
+    (home / "link").symlink_to("/etc")
+    for words, warns in (
+        (("alert", "create", "first", "--command", f"{home}/page", "--user", "root"), True),
+        (("alert", "set", "first", "--user", "nobody"), False),
+        (("alert", "set", "first", "--user", "root"), True),
+        (("cluster", "set", f"backup_folder={home}/link"), True),
+    ):
+        nodes.line.run(*words)
+        assert ("path_unsafe" in nodes.line.printed[-1]) == warns, words

@@ -20,6 +20,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, processes_with, require_root
 from real_nodes.under_watch import until
 
+from quorate.adapters.process.proc import stat_fields
 from quorate.adapters.sealing import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_properties, complete_properties
@@ -194,7 +195,8 @@ def test_neither_clients_nor_users_of_the_node_reach_the_files_that_control_a_se
 def test_crash_of_the_server_is_reported_at_once(node: Node, kind: str) -> None:
     bring_online(node.service, getattr(node, kind)())
     servers = [pid for pid in processes_with("QUORATE_RESOURCE=r") if "-F" in Path(f"/proc/{pid}/cmdline").read_text()]
-    os.kill(min(servers), signal.SIGKILL)
+    main = next(pid for pid in servers if int(stat_fields(pid)[1]) not in servers)
+    os.kill(main, signal.SIGKILL)
     assert (
         node.service.state(ReportedState.FAILED).detail == "the server has ended; its messages are in the cluster log"
     )

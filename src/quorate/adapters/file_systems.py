@@ -69,7 +69,7 @@ class Holder:
             handle = os.pidfd_open(self.pid)
             try:
                 if _uses(Path(f"/proc/{self.pid}"), self.mount_number):
-                    signal.pidfd_send_signal(handle, signal_number)
+                    signal.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from quorate.api.call import Call, NoInput, always_met
+from quorate.api.path_handlers import with_path_warning
 from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
 from quorate.control.cluster import quorum as quorum_setting
@@ -19,7 +20,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import find_common
-from quorate.model.common_properties.cluster import ADDRESS
+from quorate.model.common_properties.cluster import ADDRESS, CLUSTER_PROPERTIES
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.runtime.threads import in_thread
@@ -57,10 +58,12 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
 async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
     """Set properties of the cluster. A caller that waits gets the answer when the cluster's own address is online."""
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
-    return await call.run_change(
+    answer = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
         (lambda view, done: wait.core_group_online(done.operation)) if has_address else always_met,  # noqa: ARG005
     )
+    given = ((find_common(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
+    return await with_path_warning(answer, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
 
 
 async def use_given_certificate(call: Call[GivenCertificate]) -> ChangeResponse:

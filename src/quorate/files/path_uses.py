@@ -23,6 +23,8 @@ CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES
 or starts the program."""
 REFUSED: Final = CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
 """The uses for which a failed check means that the path is not used."""
+CHANGE_LIMIT_S: Final = 2.0
+"""Seconds for which a change of the configuration waits for a disk."""
 REMEDY: Final = "let only root change it, or use another path"
 
 

@@ -100,7 +100,7 @@ def _end_processes(group: Path) -> int:
             others = {int(pid) for pid in (group / "cgroup.procs").read_text().split()} - {os.getpid()}
             for pid in others:
                 with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
+                    os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own control group
             killed |= others
             unread = {pid for pid in unread | others if not _has_ended(pid)}
             if not others and not unread:

@@ -135,7 +135,7 @@ class HostedHeldProcess(HeldProcess):
     async def kill(self) -> None:
         if self.running:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(self._handle, signal.SIGKILL)
+                signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - a held process
         await self.wait()
 
 
@@ -234,7 +234,8 @@ class HostedProcesses(Processes):
             raise HoldRefused(f"there is no process {pid}") from problem
         try:
             start_time = start_time_ticks(pid)
-            signal.pidfd_send_signal(handle, 0)  # fails if the start time belongs to a later process with the same pid
+            # This fails if the start time belongs to a later process with the same pid.
+            signal.pidfd_send_signal(handle, 0)  # noqa: TID251 - a held process
         except OSError as problem:
             os.close(handle)
             raise HoldRefused(f"process {pid} has ended") from problem

@@ -38,7 +38,7 @@ class OutsideProcess:
         """
         try:
             for number, limit_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
-                signal.pidfd_send_signal(self._handle, number)
+                signal.pidfd_send_signal(self._handle, number)  # noqa: TID251 - see above
                 if await self._has_ended(limit_s):
                     return
         except ProcessLookupError:

@@ -131,7 +131,7 @@ class _Helper:
                 kill_processes_in(folder)
         for handle in self._sandboxes.values():
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+                signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
         return KILL_RETRY_S
 
     def _report_losses(self) -> float:

@@ -71,7 +71,7 @@ class MachineSandbox(Sandbox):
             with contextlib.suppress(ProcessLookupError):
                 if target in {ALL_PROCESSES, pid, -os.getpgid(pid)}:
                     for number in signals:
-                        signal.pidfd_send_signal(handle, number)
+                        signal.pidfd_send_signal(handle, number)  # noqa: TID251 - in its control group
             os.close(handle)
 
     def _handles(self) -> dict[int, int]:

@@ -110,7 +110,7 @@ class Helper:
         self._loop.remove_writer(self._control.fileno())
         self._control.close()
         with contextlib.suppress(ProcessLookupError, ChildProcessError):
-            signal.pidfd_send_signal(self._handle, signal.SIGKILL)
+            signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - its own child
         with contextlib.suppress(ChildProcessError):
             if ends_soon(self._handle):
                 os.waitpid(self.pid, 0)

@@ -137,7 +137,7 @@ def send_signals(request: SendSignals, entrance: Entrance, first_process: int) -
 
     def kill() -> None:
         for number in request.signals:
-            os.kill(request.target, number)
+            os.kill(request.target, number)  # noqa: TID251 - inside the sandbox
 
     entrance.act_inside(first_process, kill)
 

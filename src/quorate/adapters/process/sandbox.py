@@ -137,7 +137,7 @@ class Sandbox:
         """Kill all processes of the sandbox."""
         if self.running:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(self._handle, signal.SIGKILL)
+                signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
 
     def _read_status(self, line: str) -> None:
         if line == EMPTY:

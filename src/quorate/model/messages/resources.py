@@ -156,6 +156,12 @@ PROBLEMS: Final[Messages] = {
         cause="The request has new names for the resources that are copied together with another one.",
         remedy="give new names only to the resources that are copied, too: {copied}",
     ),
+    "path_unsafe": Message(
+        "on this node, {reason}",
+        cause="Root uses no path that an ordinary user can change, because this user could become root. Other nodes "
+        "may differ, so the setting is accepted.",
+        remedy="correct the path or its folders on every node (docs/reference/paths.md)",
+    ),
     "path_use_missing": Message(
         "property {property} is a path, but has no path_use",
         cause="The manifest of a resource type must say who uses each path, and how. Otherwise an ordinary user of a "

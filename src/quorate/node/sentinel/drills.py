@@ -55,7 +55,7 @@ class DrillRunner:
                     log(f"drill: this node cannot be isolated: {problem}")
             case "kill":
                 log("drill: all processes of this node are killed")
-                os.kill(os.getpid(), signal.SIGKILL)
+                os.kill(os.getpid(), signal.SIGKILL)  # noqa: TID251 - itself
             case _:
                 log(f"drill: {drill.kind} is unknown")
 

@@ -236,7 +236,7 @@ def _end_process(holding: ProcessHolding) -> int:
         if poll.poll(0) or start_time_ticks(holding.pid) != holding.start_time_ticks:
             os.close(handle)
             return -1
-        signal.pidfd_send_signal(handle, signal.SIGKILL)
+        signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a registered process
     except (ProcessLookupError, FileNotFoundError):
         os.close(handle)
         return -1

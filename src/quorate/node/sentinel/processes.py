@@ -197,7 +197,7 @@ class Children:
         child = self.table.get(name)
         if child is not None and child.handle >= 0:
             try:
-                signal.pidfd_send_signal(child.handle, number)
+                signal.pidfd_send_signal(child.handle, number)  # noqa: TID251 - its own child
             except ProcessLookupError:
                 return
 
@@ -268,7 +268,7 @@ class Children:
             handle = os.pidfd_open(pid)
         except OSError as problem:
             log(f"process {child.name} cannot be watched: {problem}; it is ended and started again")
-            os.kill(pid, signal.SIGKILL)
+            os.kill(pid, signal.SIGKILL)  # noqa: TID251 - its own child
             os.waitpid(pid, 0)
             child.start_at = now + START_AGAIN_S
             return

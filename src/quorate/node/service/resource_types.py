@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.control.execution.resource_types import TypeNotRead
-from quorate.files.path_uses import REFUSED, path_refusal
+from quorate.files.path_uses import CHANGE_LIMIT_S, REFUSED, path_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
@@ -20,7 +20,6 @@ from quorate.runtime.disk_work import DiskWork
 from quorate.runtime.threads import is_in_event_loop
 
 UNIT_FOLDERS: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
-PATH_LIMIT_S: Final = 2.0
 AGENT_FOLDER: Final = Path("/usr/lib/ocf/resource.d")
 
 
@@ -89,7 +88,7 @@ class InstalledTypes:
 
 def _objection_to_paths(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Objection | None:
     definitions = manifest.properties if manifest is not None else ()
-    refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskWork("its disk", PATH_LIMIT_S)))
+    refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_LIMIT_S)))
     return Objection(reason=refusal, everywhere=False) if refusal else None
 
 

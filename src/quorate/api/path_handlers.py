@@ -1,0 +1,53 @@
+"""Warn if a change names a path that this node would refuse. Resources have their own check (`can_run_handlers`)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from quorate.api.call import Call, always_met, one_change
+from quorate.control.cluster import alert_receivers
+from quorate.files.path_uses import CHANGE_LIMIT_S, REFUSED, path_refusal
+from quorate.model.base import replace
+from quorate.model.problems import warning
+from quorate.model.resources.path_use import PathUse
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
+from quorate.runtime.disk_work import DiskWork
+from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
+from quorate.schema.changes import ChangeResponse
+
+ALERT_COMMAND: Final = PropertyDefinition(
+    name="the command", kind=PropertyKind.STRING, path_use=PathUse.PROGRAM, words="program that gets alerts"
+)
+
+
+async def with_path_warning(
+    answer: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
+) -> ChangeResponse:
+    """Return the answer to a change, with a warning if root must not use one of the paths in `values`."""
+    reason = await path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_LIMIT_S))
+    return replace(answer, warnings=(*answer.warnings, warning("path_unsafe", reason=reason))) if reason else answer
+
+
+@one_change
+async def create_receiver(call: Call[NewAlertReceiver]) -> ChangeResponse:
+    """Create a receiver. It gets all alerts that begin from now on."""
+    new = call.body
+    answer = await call.run_change(
+        lambda view, context: alert_receivers.create_receiver(view, new, context), always_met
+    )
+    return await with_path_warning(answer, (ALERT_COMMAND,), {ALERT_COMMAND.name: new.target, "user": new.user})
+
+
+@one_change
+async def change_receiver(call: Call[AlertReceiverChange]) -> ChangeResponse:
+    """Change the settings of a receiver. Stored secrets that the new settings do not use are deleted."""
+    given = call.body
+    answer = await call.run_change(
+        lambda view, context: alert_receivers.change_receiver(view, call.name, given, context), always_met
+    )
+    known = call.context.view.alert_receivers.get(answer.name.casefold())
+    if known is None:
+        return answer
+    values = {ALERT_COMMAND.name: given.target or known.record.target, "user": given.user or known.record.user}
+    return await with_path_warning(answer, (ALERT_COMMAND,), values)
