@@ -11,13 +11,15 @@ from click.testing import CliRunner
 from in_memory.command_line import CommandLine
 
 from quorate.cli.main import main
-from quorate.control.nodes.join import check_token, token_key
+from quorate.control.execution.executor import execute_with_snapshot, new_change_context
+from quorate.control.nodes.join import check_token, enrol, token_key
 from quorate.model import keys
 from quorate.model.base import decode, encode
-from quorate.model.enrolment import TokenRecord
+from quorate.model.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.problems import Refused
 from quorate.model.records import Put
 from quorate.model.shared_keys import KeyChange
+from quorate.model.versions import RELEASE
 from quorate.wire.join_token import decode_token, secret_hash
 
 
@@ -117,6 +119,35 @@ def test_token_is_outdated_after_the_shared_keys_were_replaced(line: CommandLine
     line.do(line.world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done"))))
     line.run("token", "create", "--quiet")
     assert sorted(token["state"] for token in listed(line)) == ["open", "outdated"]
+
+
+def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(line: CommandLine) -> None:
+    """The node that answered the request knows it, and may have been evicted since. The answer contains all keys."""
+    secret = decode_token(line.run("token", "create", "--quiet").strip()).secret.hex()
+    key, world = token_key(secret), line.world
+    request = EnrolmentRequest(
+        secret=secret,
+        version="",
+        release=RELEASE,
+        lowest_release=RELEASE,
+        name="node4",
+        certificate_request="",
+        networks={"a": "127.0.1.4/24", "b": "127.0.2.4/24"},
+    )
+
+    def join() -> int:
+        joining = execute_with_snapshot(
+            world,
+            (key,),
+            lambda view, read, context: enrol(view, request, read.get(key), "a-hash", context),
+            new_change_context(world, "machine", "join"),
+        )
+        return line.do(joining).node.node
+
+    assert join() == join() == 4, "a machine asks again if the answer was lost"
+    line.do(world.put((keys.KEY_CHANGE, KeyChange(number=2))))
+    with pytest.raises(Refused, match="already used"):
+        join()
 
 
 def test_nobody_can_join_with_an_outdated_token(line: CommandLine) -> None:

@@ -3,17 +3,29 @@
 from __future__ import annotations
 
 import json
+import sys
 from pathlib import Path
 
 import pytest
 from real_nodes.under_watch import Cluster, under_watch
 
+from quorate.lab.scenario import ADDRESS as SERVICE_ADDRESS
 from quorate.runtime.own_programs import python_module
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
 ADDRESS = "10.77.9.200"
 FORMER_ADDRESS = "10.77.9.201"
+PROBED_DURING_COMMAND = """
+import contextlib, socket, subprocess, sys
+packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(0x0806))
+subprocess.run(sys.argv[1:], stdout=subprocess.DEVNULL)
+with contextlib.suppress(BlockingIOError):
+    while frame := packets.recv(128):
+        if frame[28:32] == bytes(4):
+            print(socket.inet_ntoa(frame[38:42]))
+"""
+"""A program that prints each address for which another machine sends an ARP probe while a command runs."""
 
 
 @pytest.fixture(scope="module")
@@ -59,3 +71,12 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         cluster.lab.heal()
         cluster.until_state(owner, "up", cluster.others(owner)[0])
         quorate("group destroy cluster --yes")
+
+
+def test_validation_does_not_probe_service_addresses_because_their_next_owner_would_fail(cluster: Cluster) -> None:
+    """Every viewer can ask for a validation, also again and again while a group moves."""
+    owner = cluster.scenario.owner()
+    words = (sys.executable, "-c", PROBED_DURING_COMMAND, *python_module("quorate", "validate"))
+    probed = set(cluster.execute(cluster.others(owner.name)[0], *words).split())
+    assert f"{SERVICE_ADDRESS.rpartition('.')[0]}.{owner.number}" in probed, "the node's own address is checked"
+    assert SERVICE_ADDRESS not in probed

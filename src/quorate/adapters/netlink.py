@@ -16,7 +16,7 @@ import os
 import socket
 import struct
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
@@ -30,6 +30,8 @@ _MTU = struct.Struct("=I")
 _LINK = struct.Struct("=BxHiII")
 _ADDRESS = struct.Struct("=BBBBi")
 _LIFETIME = struct.Struct("=IIII")
+_PERMANENT: Final = 0x80
+"""The flag IFA_F_PERMANENT of an address without a lifetime."""
 _NO_DUPLICATE_DETECTION: Final = 0x02
 """The flag IFA_F_NODAD, with which the kernel does not look for duplicates of a new IPv6 address.
 
@@ -60,6 +62,8 @@ class InterfaceAddress:
     interface_index: int
     address: str
     prefix_length: int
+    expires: bool = field(default=False, compare=False)
+    """True if the kernel reports a limited lifetime, as for every service address."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,10 +141,10 @@ class RouteSocket:
         """Return all addresses of this node, IPv4 and IPv6."""
         found = []
         for message in self._ask(_GET_ADDRESS, netlink.DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
-            prefix_length, index = _ADDRESS.unpack_from(message.body)[1::3]
+            _, prefix_length, flags, _, index = _ADDRESS.unpack_from(message.body)
             address = _address_in(message)
             if address:
-                found.append(InterfaceAddress(index, address, prefix_length))
+                found.append(InterfaceAddress(index, address, prefix_length, expires=not flags & _PERMANENT))
         return found
 
     def links(self) -> list[Link]:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import ssl
 
 import pytest
 
 from quorate.model.base import encode, replace
 from quorate.model.problems import Refused
+from quorate.node.validation import meeting
 from quorate.node.validation.dialogue import Listening
 from quorate.node.validation.meeting import connect, wait_for_machines
 from quorate.wire.join_token import decode_token
@@ -38,3 +40,22 @@ def test_only_a_machine_with_the_right_word_takes_part_and_sends_its_facts() -> 
         writer.close()
 
     asyncio.run(meet())
+
+
+async def test_stranger_is_sent_away_after_its_first_bytes_and_cannot_fill_the_memory(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(meeting, "HELLO_LIMIT_S", 3600.0)
+    shown: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+    endpoint = "127.0.0.1", free_port()
+    waiting = asyncio.create_task(wait_for_machines(1, "own", [endpoint], shown.set_result))
+    await shown
+    context = ssl.create_default_context()
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    reader, writer = await asyncio.open_connection(*endpoint, ssl=context)
+    writer.write(b"a line without an end " * 10)
+    assert await asyncio.wait_for(reader.read(), 10) == b""
+    writer.close()
+    await writer.wait_closed()
+    waiting.cancel()
+    await asyncio.wait([waiting])

@@ -120,8 +120,8 @@ def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[S
     if record.credential not in valid:
         raise Refused([error("sign_in_refused", where="password")])
     unneeded = unneeded_sessions({own: known.record for own, known in view.sessions.items()}, record, valid)
-    writes = (put(keys.SESSION + session, record), *(delete(keys.SESSION + own) for own in unneeded[:MAX_DELETIONS]))
-    return Change((guard(keys.SESSION + session, None),), writes, record)
+    key, deletions = keys.SESSION + session, [delete(keys.SESSION + own) for own in unneeded[:MAX_DELETIONS]]
+    return Change((guard(key, None),), (put(key, record), *deletions), record)
 
 
 def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: set[str]) -> list[str]:
@@ -159,11 +159,8 @@ def make_link(
     links = {own: known.record for own, known in view.sign_in_links.items()}
     former = [own for own, link in links.items() if link.name == caller.name]
     former += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
-    writes = (
-        put(keys.SIGN_IN_LINK + code, record),
-        *(delete(keys.SIGN_IN_LINK + own) for own in former[:MAX_DELETIONS]),
-    )
-    return Change((guard(keys.SIGN_IN_LINK + code, None),), writes, record)
+    key, deletions = keys.SIGN_IN_LINK + code, [delete(keys.SIGN_IN_LINK + own) for own in former[:MAX_DELETIONS]]
+    return Change((guard(key, None),), (put(key, record), *deletions), record)
 
 
 def valid_link(view: ClusterView, code: str, now_s: float) -> Known[SignInLink]:

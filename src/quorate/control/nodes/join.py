@@ -70,6 +70,9 @@ def enrol(
         known = view.nodes.get(record.node)
         if known is None:
             raise Refused([error("token_of_removed_node", where="token")])
+        if 0 < record.keys_number < newest_key_number(view):
+            # The answer contains the shared keys. An evicted node could repeat a request that it has once answered.
+            raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
     problems = joining_problems(view, cluster.record, request, change_context.at_s)
     problems += time_problems(record, request.time_s, change_context.at_s)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from quorate.core.membership.upgrade_order import next_upgrade, open_upgrade
 from quorate.core.membership.versions import incompatibility
+from quorate.files.path_rights import change_problem
 from quorate.model.base import Damaged, decode, replace
 from quorate.model.problems import Refused
 from quorate.model.versions import Software
@@ -43,10 +44,15 @@ class Refusal(Exception):
 def installed_python(running: Path) -> str:
     """Return the Python program of the installed release. `running` is the folder of the release that runs.
 
-    A node that was not installed from its package executes its own release again.
+    A node that was not installed from its package executes its own release again. Raises Refusal if other users than
+    root can change the installed release: an operator could then make root execute their program.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
-    return str(installed.parent.parent.resolve() / "bin" / installed.name) if installed.exists() else sys.executable
+    if not installed.exists():
+        return sys.executable
+    if why := change_problem(str(installed)):
+        raise Refusal(why)
+    return str(installed.parent.parent.resolve() / "bin" / installed.name)
 
 
 class UpgradeTask:
@@ -99,9 +105,9 @@ class UpgradeTask:
             self._tried_version = ""
 
     async def _carry_out(self, request: str) -> None:
-        python = installed_python(Path(sys.prefix))
-        log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
         try:
+            python = await in_thread(installed_python, Path(sys.prefix))
+            log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
             why = (await self._ask(ReplaceProgram(python, request), REPLACEMENT_LIMIT_S)).problem

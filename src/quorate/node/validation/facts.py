@@ -172,7 +172,8 @@ async def _own_addresses() -> tuple[MachineAddress, ...]:
 
 async def _address(neighbours: Neighbours, link: Link, one: InterfaceAddress) -> MachineAddress:
     used_by = None
-    if link.has_neighbours:
+    # A service address can move to another node meanwhile, which would take this probe for a conflict.
+    if link.has_neighbours and not one.expires:
         with contextlib.suppress(OSError):  # only root can ask the network
             used_by = await neighbours.probe(link.name, one.address, DUPLICATE_LIMIT_MS)
     return MachineAddress(

@@ -46,12 +46,13 @@ async def wait_for_machines(
     complete = asyncio.Event()
 
     async def welcome(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        hello = b""
-        with contextlib.suppress(TimeoutError, OSError, ValueError):
+        expected, name = f"{secret.hex()} ".encode(), None
+        with contextlib.suppress(TimeoutError, OSError, ValueError, EOFError):
             async with asyncio.timeout(HELLO_LIMIT_S):
-                hello = await reader.readline()
-        given, _, name = hello.decode(errors="replace").strip().partition(" ")
-        if not hmac.compare_digest(given.encode(), secret.hex().encode()) or complete.is_set():
+                # A line can have megabytes, so none is read from a machine that has not shown the secret.
+                if hmac.compare_digest(await reader.readexactly(len(expected)), expected):
+                    name = (await reader.readline()).decode(errors="replace").strip()
+        if name is None or complete.is_set():
             writer.close()
             return
         while name in found or name == own_name:
