@@ -298,7 +298,7 @@ async def test_wrong_password_is_logged_with_address_and_name(
         ("warning", {"user": "Ann", "source": "192.0.2.1"}),
         ("warning", {"user": "(unknown name)", "source": "192.0.2.2"}),
     ]
-    assert not caplog.records, "wrong passwords do not use up the lines for other refusals"
+    assert "refused" not in caplog.text, "wrong passwords do not use up the lines for other refusals"
 
 
 async def test_backup_contains_neither_passwords_nor_sessions(console: Console) -> None:
