@@ -29,6 +29,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.probation import digest_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
+from quorate.runtime.threads import in_thread
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import CopyRequest, ResourceChange
 
@@ -138,7 +139,8 @@ async def test_property_that_became_secret_later_must_be_set_again_before_online
 AGENT = "ocf:heartbeat:Dummy"
 
 
-async def set_level(world: NodeInMemory, level: int) -> None:
+async def prepare_for_agent(world: NodeInMemory, level: int) -> None:
+    await in_thread(world.types.find, AGENT)  # an agent is never read in the event loop
     assert world.view.cluster is not None
     await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster.record, functional_level=level)))
 
@@ -149,7 +151,7 @@ async def database_content(world: NodeInMemory) -> bytes:
 
 
 async def test_any_parameter_of_an_agent_can_be_made_secret_and_stays_secret(world: NodeInMemory) -> None:
-    await set_level(world, 3)
+    await prepare_for_agent(world, level=3)
     await make_resource(world, "agent", type=AGENT, properties={"fake": "hush-1"}, secrets=("FAKE",))
     await run(world, lambda v, o: change_resource(v, "agent", ResourceChange(properties={"fake": "hush-2"}), o))
     several = ObjectPropertiesRequest(kind="resource", name="agent", properties={"fake": "hush-3"})
@@ -182,7 +184,7 @@ async def test_password_in_an_ordinary_value_gets_one_warning_that_does_not_repe
 
 
 async def test_secret_that_an_older_node_would_ignore_is_refused_during_an_upgrade(world: NodeInMemory) -> None:
-    await set_level(world, 2)
+    await prepare_for_agent(world, level=2)
     with pytest.raises(Refused) as caught:
         await make_resource(world, "agent", type=AGENT, properties={"fake": "hush"}, secrets=("fake",))
     assert [problem.code for problem in caught.value.problems] == ["secret_needs_level"]
