@@ -38,7 +38,7 @@ class FormerPassword:
         """Ask the server if its database has the password. Raise QueryFailed."""
         if self._is_over:
             return
-        password = self.password or await self._read_secret()
+        password = await self._read_secret()
         check = password_check(password, self._context.resource_id)
         self._is_over = not password or await self._server.query(statements.PASSWORD_CHECK) != [(check,)]
         self.password = "" if self._is_over else password
@@ -64,5 +64,7 @@ class FormerPassword:
             return ""
         if not isinstance(secret, str):
             return ""
+        if self.password:
+            return self.password
         normal = unicodedata.normalize("NFKC", secret).encode()
         return (await in_thread(hashlib.pbkdf2_hmac, "sha256", normal, b"quorate replication", 20_000)).hex()
