@@ -71,7 +71,7 @@ class HostConnections:
         """For each resource whose report is delayed: an object that identifies the newest report."""
         self._waiting_inventories: dict[str, frozenset[str]] = {}
         """For each host: its list of resources, which waits for the hosts of a former release."""
-        self._untold_replicas: set[str] = set()
+        self._waiting_replicas: set[str] = set()
         """The resources whose replicas must get their orders again, when all hosts of a former release are known."""
         self._undecided: set[str] = set()
         """The resources whose last report the service has not yet considered in a decision."""
@@ -164,7 +164,7 @@ class HostConnections:
         spec, view = wanted.spec, self._decisions.view
         specified = self.connection(host_of(spec))
         if self._former_hosts_missing():  # the primary may run there
-            self._untold_replicas.add(spec.id)
+            self._waiting_replicas.add(spec.id)
             return
         connection = next((one for one in self._connections.values() if spec.id in one.present), specified)
         known = view.assignments.get(spec.group)
@@ -249,7 +249,7 @@ class HostConnections:
             if name not in wanted and connection.has_reported and not connection.present
         ]:
             self._tasks.pop(name).cancel()
-            self._untold_replicas |= self._connections.pop(name).open_resources
+            self._waiting_replicas |= self._connections.pop(name).open_resources
             self.locks.reported(name, {})
             self._decisions.forget_own_host(name)
             self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
@@ -386,9 +386,9 @@ class HostConnections:
             self.end_unused_hosts()
 
     def _take_waiting_inventories(self) -> None:
-        if self._untold_replicas and not self._former_hosts_missing():
-            untold, self._untold_replicas = frozenset(self._untold_replicas), set()
-            self._decisions.host_connected(untold)
+        if self._waiting_replicas and not self._former_hosts_missing():
+            replicas, self._waiting_replicas = frozenset(self._waiting_replicas), set()
+            self._decisions.host_connected(replicas)
             self._decisions.view.touched_all = True
             self._changed()
         if self._waiting_inventories and not self._former_hosts_missing():
