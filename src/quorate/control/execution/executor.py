@@ -138,6 +138,10 @@ async def _execute(
 ) -> StartedChange[A]:
     snapshot = Snapshot(context.view.position, ())
     is_current = bool(read_keys)
+
+    async def decide() -> Change[A]:
+        return command(context.view, snapshot, change_context)
+
     for _ in range(MAX_ATTEMPTS):
         if read_keys:
             snapshot = await read_store(context, read_keys)
