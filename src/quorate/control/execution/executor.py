@@ -15,6 +15,7 @@ from quorate.control.execution.change import Change, ChangeContext
 from quorate.control.execution.change_record import with_former_values
 from quorate.control.execution.clear_secrets import with_clear_secret_warnings
 from quorate.control.execution.context import Context
+from quorate.control.execution.resource_types import with_types_read
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
@@ -140,13 +141,13 @@ async def _execute(
     is_current = bool(read_keys)
 
     async def decide() -> Change[A]:
-        return command(context.view, snapshot, change_context)
+        return with_clear_secret_warnings(context.view, command(context.view, snapshot, change_context))
 
     for _ in range(MAX_ATTEMPTS):
         if read_keys:
             snapshot = await read_store(context, read_keys)
             await wait_for_replica(context, snapshot.position.revision)
-        change = with_clear_secret_warnings(context.view, command(context.view, snapshot, change_context))
+        change = await with_types_read(change_context.types, decide)
         if change_context.preview:
             raise PreviewOnly(change.answer, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:
