@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -53,7 +54,7 @@ async def test_internal_fault_is_logged_with_the_route_but_without_data_of_the_r
     assert (answer.status_code, codes(answer)) == (500, {"internal_fault"})
     (record,) = [record for record in caplog.records if record.name == "quorate.api"]
     assert record.getMessage() == "POST /v1/groups/{name}/online"
-    assert "chosen" not in caplog.text
+    assert "chosen" not in logging.Formatter().format(record)  # pytest also switches the log of accesses on
 
 
 @pytest.mark.conformance("ST-03")

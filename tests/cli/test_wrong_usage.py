@@ -32,7 +32,7 @@ CODES = {
     "group-set create a --count x": "startup_count_form",
     "node join --node-name n": "token_not_given_once",
     "type check postgresql --lab --write true": "type_check_needs_clients",
-    "type check postgresql --lab --write true --read true": "property_required",
+    "type check redis --lab --write true --read true": "property_required",
     "node list x": "usage",
     "group move web --to": "option_form",
     "group list --json=1": "option_form",

@@ -17,7 +17,7 @@ from in_every_process import inner_faults, loop_watch
 _FOLDER = TemporaryDirectory(prefix="quorate-faults-")
 _FINDINGS = Path(_FOLDER.name) / "findings"
 _FINDINGS.touch()
-os.environ[loop_watch.FINDINGS] = os.environ.get("QLWFILE") or str(_FINDINGS)
+os.environ[loop_watch.FINDINGS] = str(_FINDINGS)
 os.environ[inner_faults.SWITCH] = str(_FINDINGS.with_name("inner-fault"))
 os.environ["PYTHONPATH"] = str(Path(loop_watch.__file__).parent)
 loop_watch.install()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import re
@@ -43,10 +44,10 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 async def test_example_of_the_page_works_and_passes_all_checks(folder: Path) -> None:
-    assert InstalledTypes().find("static_site") is None
+    assert await asyncio.to_thread(InstalledTypes().find, "static_site") is None
     (folder / "static_site.py").write_text(example())
     types = InstalledTypes()
-    manifest = types.find("static_site")
+    manifest = await asyncio.to_thread(types.find, "static_site")
     assert manifest is not None
     assert [one.name for one in manifest.properties] == ["folder", "port"]
     assert "static_site" in types.names()

@@ -42,7 +42,7 @@ class DerivedAuthority(Authority):
         from quorate.adapters import pki  # it takes 10 MB, and most hosts never need it
 
         # The shared key is the message here. So no code that uses it as the key of an HMAC can reveal a result.
-        purpose = f"quorate resource {self._resource_id}".encode()
+        purpose = f"quorate-resource-{self._resource_id}".encode()
         starts = range(0, len(keys), HEARTBEAT_KEY_BYTES)
         roots = [hmac.digest(purpose, keys[at : at + HEARTBEAT_KEY_BYTES], "sha256") for at in starts]
         names = tuple(f"Quorate resource {_derive(root, 'name').hex()[:16]}" for root in roots)

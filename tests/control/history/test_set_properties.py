@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -136,7 +137,7 @@ async def test_property_list_names_the_source_of_each_value(world: NodeInMemory)
 async def test_property_list_contains_every_property_of_every_class(world: NodeInMemory) -> None:
     from quorate.model.common_properties import CLASSES
 
-    found = list_properties(world, "", "").objects
+    found = (await asyncio.to_thread(list_properties, world, "", "")).objects
     assert {one.kind for one in found} == set(CLASSES)
     for one_object in found:
         defined = CLASSES[one_object.kind]

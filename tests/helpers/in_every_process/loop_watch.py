@@ -24,14 +24,17 @@ from typing import Any
 from quorate.runtime.overriding import override
 
 FINDINGS = "QUORATE_TEST_HIDDEN_FAULTS"
-LONGEST_CALLBACK_S = float(os.environ.get("QLW", "5"))
+LONGEST_CALLBACK_S = 0.5
 """The sentinel kills a service that makes no progress for about a second."""
 
 _PRODUCT = "/src/quorate/"
 _NO_SERVERS = ("cli/", "lab/", "sim/", "client/", "node/setup/", "sdk/testing")
 """Commands for people have an event loop, too, but nothing else waits for it."""
-_NOT_ON_DISKS = ("/proc/", "/sys/", "/dev/", "/run/")
-_FILE_EVENTS = {"open", "os.mkdir", "os.remove", "os.rename", "os.rmdir", "os.truncate"}
+_ON_PURPOSE = (
+    "sdk/misbehaving",
+    "resource_host/own_code",  # no code of the type may run while its processes are killed
+)
+_FOLDERS_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
 
 
 def _note(finding: str) -> None:
@@ -71,7 +74,7 @@ def _places_in_loop() -> list[str]:
 
 
 def _waits(what: str) -> None:
-    if os.environ.get("QLW") and (places := _places_in_loop()):
+    if (places := _places_in_loop()) and not places[0].startswith(_ON_PURPOSE):
         _note(f"the event loop waits for {what}: {' < '.join(places[:4])}")
 
 
@@ -87,12 +90,9 @@ def _noticing(function: Callable[..., Any], what: str) -> Callable[..., Any]:
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     if event == "subprocess.Popen" and any(place.endswith("run_blocking") for place in _places_in_loop()):
         _waits("a program")
-    elif event == "open" and not arguments[2] & (os.O_WRONLY | os.O_RDWR):
-        return  # the small files that a server reads stay in the kernel's cache
-    elif event in _FILE_EVENTS and os.environ.get("QLWF") and isinstance(arguments[0], (str, os.PathLike)):
-        path = os.fspath(arguments[0])
-        if path != os.environ.get(FINDINGS) and not any(part in f"{path}/" for part in _NOT_ON_DISKS):
-            _waits(f"{event} {path.rpartition('/')[2]}")
+    is_write = event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR)  # reads come from the cache
+    if is_write and any(folder in str(arguments[0]) for folder in _FOLDERS_ON_DISKS):
+        _waits(f"the disk of {arguments[0]}")
 
 
 class _Collections:

@@ -168,7 +168,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
     def look(self) -> None:
         """Ask what the act would do now."""
         if not self._is_applying:
-            self.run_worker(self._look, exclusive=True)
+            self.run_worker(self._look, exclusive=True)  # type: ignore[arg-type] # it takes a coroutine function
 
     @on(Input.Submitted)
     def leave_reason(self) -> None:

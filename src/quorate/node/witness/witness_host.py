@@ -133,8 +133,8 @@ class WitnessedCluster:
                 else:  # the cluster removes the member and adds a new one, as if all its data were lost
                     await self._answer_until_change(peers, "lacks data", decision)
             case CreateMember(id=member, former=former):
-                self._folder.archive_data(former)
-                self._folder.note_created(member)
+                await in_thread(self._folder.archive_data, former)
+                await in_thread(self._folder.note_created, member)
                 initial = next(m for m in listed if (own := self._own_member(m)) is not None and own.id == member)
                 await self._run_member(member, initial)
             case NoMember():
@@ -329,8 +329,8 @@ class WitnessedCluster:
         if answer.key_progress != self._record.key_progress or self._folder.certificate_expires():
             self._record = replace(self._record, key_progress=answer.key_progress)
             try:
-                self._folder.write_keys(answer)
-                self._folder.write_record(self._record)
+                await in_thread(self._folder.write_keys, answer)
+                await in_thread(self._folder.write_record, self._record)
             except OSError as problem:
                 self._log_once(f"the new keys cannot be written: {problem}")
                 return True
@@ -348,7 +348,7 @@ class WitnessedCluster:
         if nodes and nodes != self._record.nodes:
             self._record = replace(self._record, nodes=nodes)
             with contextlib.suppress(OSError):
-                self._folder.write_record(self._record)
+                await in_thread(self._folder.write_record, self._record)
 
 
 async def serve(file_paths: FilePaths, etcd: str = "") -> int:
