@@ -1,9 +1,10 @@
 """Measure how long it takes to start many groups of one resource each, and to take over a third of them.
 
-    sudo .venv/bin/python bench/many_groups.py [--groups 500] [--profile fast|default]
+    sudo .venv/bin/python bench/many_groups.py [--groups 500] [--profile fast|default] [--viewers]
 
 Each of three nodes has a third of the groups. A start begins with the first of the requests that bring the groups
-online, 100 groups in each request. A takeover begins when a node loses power.
+online, 100 groups in each request. A takeover begins when a node loses power. With `--viewers`, both other nodes
+work on as many forecasts during the takeover as all viewers together can cause.
 
 `pacemaker.py` measures the same for Pacemaker.
 """
@@ -14,6 +15,8 @@ import argparse
 import sys
 
 from figures import exit_status, report
+from quorate.api.caller_limits import THREADS_OF_ROLE
+from quorate.control.execution.access import Role
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -53,12 +56,29 @@ START = f"""{SEND}
 send([ChangeRequest(path=f"/v1/groups/g{{name}}/online") for name in names])
 """
 
+ASK = f"""
+import contextlib, threading
+from quorate.client import CallFailed, open_cluster
+from quorate.schema.previews import Forecast
+
+def ask():
+    with open_cluster() as cluster:
+        while True:
+            with contextlib.suppress(CallFailed):
+                cluster.fetch(Forecast, "forecast")
+                print("answered", flush=True)
+
+for _ in range({THREADS_OF_ROLE[Role.VIEWER]}):
+    threading.Thread(target=ask).start()
+"""
+
 
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--groups", type=int, default=500)
     parser.add_argument("--profile", default="fast")
+    parser.add_argument("--viewers", action="store_true")
     chosen = parser.parse_args()
     folder = default_folder(LAB)
     if folder.exists():
@@ -66,15 +86,21 @@ def main() -> None:
     scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
-        measure(scenario, chosen.groups, chosen.profile)
+        measure(scenario, chosen.groups, chosen.profile, viewers=chosen.viewers)
     finally:
         clear(folder)
 
 
-def measure(scenario: Scenario, groups: int, profile: str) -> None:
+def measure(scenario: Scenario, groups: int, profile: str, *, viewers: bool) -> None:
     """Create and start the groups, switch a node off, and report the times from the logs."""
     report(f"{groups} groups: all created [{profile}]", create(scenario, groups), "s")
     report(f"{groups} groups: all started [{profile}]", start(scenario, groups), "s", STARTED_S)
+    if viewers:
+        lab, log = scenario.lab, scenario.lab.folder / "viewers.log"
+        for node in (1, 3):
+            backends.start(lab.backend, lab.machine(node), (sys.executable, "-c", ASK), log)
+        scenario.until("forecasts are answered", lambda: "answered" in log.read_text(), LIMIT_S)
+        profile += ", with viewers"
     lost = len(range(1, groups, NODES))
     off_s = boot_time_s()
     scenario.lab.power_off(2)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import os
 import re
 from collections.abc import AsyncIterator, Callable
@@ -13,14 +14,16 @@ import pytest
 from servers.rest_server import LIMIT_S, SITE, Rest, codes, rest_server
 from starlette.routing import Route
 
-from quorate.api import caller_limits
+from quorate.api import caller_limits, routes
 from quorate.api.app import build_app
 from quorate.api.caller_limits import THREADS_PER_CALLER
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
+from quorate.control.execution.access import Role
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources import ocf_metadata
 
+LONGEST_STEP_S = 0.06
 METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'
 
 
@@ -63,12 +66,12 @@ async def test_every_route_refuses_a_caller_with_too_many_open_requests_and_serv
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 2)
-    routes = build_app(rest.world, Forwarder(None, rest.world.paths)).routes
+    served = build_app(rest.world, Forwarder(None, rest.world.paths)).routes
     async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
         async with contextlib.AsyncExitStack() as streams:
             for _ in range(2):
                 await streams.enter_async_context(viewer.stream("GET", "/v1/events"))
-            for route in routes:
+            for route in served:
                 assert isinstance(route, Route)
                 for method in (route.methods or set()) - {"HEAD"}:
                     answer = await viewer.request(method, re.sub(r"{.*?}", "x", route.path))
@@ -126,6 +129,53 @@ async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: 
             assert answer.status_code != 500, route.path
         rest.world.types = InstalledTypes()
         assert (await root.post("/v1/groups/web/online")).is_success
+
+
+async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_busy(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The list of properties took 110 ms of processor time, and a flood of it cost a node its lease."""
+    steps_s: list[float] = []
+    monkeypatch.setattr(caller_limits._Share, "charge", lambda _, used_s: steps_s.append(used_s))
+    async with rest.local() as root:
+        for first in range(0, 400, 50):
+            changes: list[object] = []
+            for number in range(first, first + 50):
+                changes.append({"path": "/v1/groups", "body": {"name": f"g{number}"}})
+                changes.append({"path": "/v1/resources", "body": {**SITE, "name": f"r{number}", "group": f"g{number}"}})
+            assert (await root.post("/v1/changes", json={"changes": changes})).is_success
+
+        async def longest_step_s(route: routes.Route) -> float:
+            steps_s.clear()
+            name = {"groups": "g1", "resources": "r1", "nodes": "node1"}.get(route.path.split("/")[2], "x")
+            query = {"preview": "true"} if "preview" in route.query else {}
+            await root.request(route.method, re.sub(r"{.*?}", name, route.path), params=query, timeout=None)
+            return max(steps_s)
+
+        gc.disable()  # a collection would belong to the objects of other tests
+        try:
+            for route in (route for route in ROUTES if route.preview_role is Role.VIEWER):
+                if await longest_step_s(route) >= LONGEST_STEP_S:  # the first request can load code
+                    assert await longest_step_s(route) < LONGEST_STEP_S, f"{route.path} must work in a thread"
+        finally:
+            gc.enable()
+
+
+async def test_viewer_who_has_used_up_the_share_of_the_event_loop_waits_and_others_do_not(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(caller_limits, "LOOP_SHARE", 1e-9)
+    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 1)
+    async with rest.remote("viewer") as viewer, rest.remote("administrator") as administrator:
+        assert (await viewer.get("/v1/me")).is_success
+        asking = [asyncio.create_task(viewer.get("/v1/me", timeout=None)) for _ in range(2)]
+        (refused,), (waiting,) = await asyncio.wait(asking, return_when=asyncio.FIRST_COMPLETED)
+        assert refused.result().status_code == 429, "the other request is open"
+        for _ in range(2):
+            assert (await administrator.get("/v1/me")).is_success
+        assert not waiting.done()
+        waiting.cancel()
+        await asyncio.wait([waiting])
 
 
 def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:

@@ -184,6 +184,9 @@ def test_every_problem_of_a_wrong_file_is_reported_with_its_line(files: Files) -
         "line 3: a": "input_unknown",
     }
     assert set(problems("[" * 100_000).values()) == {"file_too_deep"}
+    assert set(problems("groups: [" + "1," * 200_000 + "]").values()) == {"file_too_many_values"}
+    long_name = "? " + "x" * 100_000 + "\n: [" + "1," * 1000 + "]"
+    assert set(problems(long_name).values()) == {"file_too_many_values"}, "each value has the name in its path"
     both_parts = problems("groups:\n  web: {priorty: 7}\n  web: {priority: x}")
     assert set(both_parts.values()) == {"file_name_twice", "property_unknown", "property_kind"}
     twice = "groups:\n  a: {resources: {x: {type: IP Address}}}\n  A:\n    resources:\n      X: {type: IP Address}"

@@ -394,11 +394,11 @@ class _Guarded:
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
-            await until_sent.enter_async_context(self._limits.admitted(caller_of(request)))
+            charged = await until_sent.enter_async_context(self._limits.admitted(caller_of(request)))
             request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
             if request.method == "GET":
                 departure.allow()
-            return await departure.or_result_of(self._endpoint(request))
+            return await departure.or_result_of(charged(self._endpoint(request)))
         except Refused as refused:
             status = http_status(problem.code for problem in refused.problems)
             is_logged = refused.problems[0].code == "sign_in_refused"  # with the address of the browser

@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Coroutine
+import time
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from typing import Any, Final, TypeVar
 
 from starlette.requests import ClientDisconnect
 
 from quorate.control.execution.access import Caller, Role
 from quorate.model.problems import Refused, error
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.overriding import override
 from quorate.runtime.tasks import first_of
 from quorate.runtime.threads import Pool, belonging_to
 
@@ -27,6 +30,12 @@ THREADS_PER_CALLER: Final = 2
 THREADS_PER_ADMINISTRATOR: Final = 6
 MAX_OPEN_REQUESTS: Final = 48
 """How many requests a viewer or an operator can have open on one node, including streams of events."""
+LOOP_SHARE: Final = 0.2
+"""The part of the event loop's time that a viewer or an operator can use for long. Further requests wait."""
+BURST_S: Final = 0.5
+"""How far a caller can be ahead of this share before a request waits, in seconds."""
+_LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
+"""Strangers are limited by their connections. A limit for all of them together would keep new nodes out."""
 
 
 class _Share:
@@ -36,6 +45,40 @@ class _Share:
         self.threads = threads
         self.open_requests = 0
         self.turn = asyncio.Lock()
+        self.used_until_s = 0.0
+        """Until when the caller has used up the share of the event loop, in seconds since boot."""
+
+    def charge(self, used_s: float) -> None:
+        self.used_until_s = max(self.used_until_s, boot_time_s()) + used_s / LOOP_SHARE
+
+
+class _Charged(Coroutine[Any, Any, T]):
+    """Runs a coroutine, and charges a caller with the processor time of each of its steps."""
+
+    def __init__(self, work: Coroutine[Any, Any, T], share: _Share) -> None:
+        self._work, self._share = work, share
+        self.cr_code = getattr(work, "cr_code", None)
+        """The code that the task runs, for tools that describe tasks."""
+
+    @override
+    def send(self, value: object) -> object:
+        began_s = time.thread_time()
+        try:
+            return self._work.send(value)
+        finally:
+            self._share.charge(time.thread_time() - began_s)
+
+    @override
+    def throw(self, *error: BaseException) -> object:  # type: ignore[override] # asyncio passes one error
+        return self._work.throw(error[0])
+
+    @override
+    def close(self) -> None:
+        self._work.close()
+
+    @override
+    def __await__(self) -> Generator[Any, None, T]:
+        raise TypeError("only a task can run this coroutine")
 
 
 class CallerLimits:
@@ -48,21 +91,25 @@ class CallerLimits:
         """A share is never deleted, because its threads can outlive its requests. Only administrators create names."""
 
     @contextlib.asynccontextmanager
-    async def admitted(self, caller: Caller) -> AsyncIterator[None]:
-        """Count the work in this block as one request of the caller. Raises Refused if the caller has too many."""
+    async def admitted(
+        self, caller: Caller
+    ) -> AsyncIterator[Callable[[Coroutine[Any, Any, T]], Coroutine[Any, Any, T]]]:
+        """Count this block as one request of the caller. Raises Refused if the caller has too many.
+
+        Yield a function that makes the caller pay for the processor time of a coroutine, which a task must run.
+        """
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
             most = THREADS_PER_ADMINISTRATOR if caller.role is Role.ADMINISTRATOR else THREADS_PER_CALLER
             share = self._shares[key] = _Share(Pool(most, within=self._threads_of.get(caller.role, self._threads)))
-        # Strangers are limited by their connections. A limit for all of them together would keep new nodes out.
-        if caller.role in {Role.VIEWER, Role.OPERATOR} and share.open_requests >= MAX_OPEN_REQUESTS:
+        if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS:
             raise Refused([error("too_many_requests", caller=caller.name, most=MAX_OPEN_REQUESTS)])
         share.open_requests += 1
         try:
             async with share.turn:  # so the event loop does its other work between two requests of a caller
-                await asyncio.sleep(0)
+                await asyncio.sleep(share.used_until_s - BURST_S - boot_time_s() if caller.role in _LIMITED else 0)
             with belonging_to(share.threads):
-                yield
+                yield lambda work: _Charged(work, share)
         finally:
             share.open_requests -= 1
 

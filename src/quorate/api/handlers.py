@@ -12,7 +12,7 @@ from quorate.control.execution import wait
 from quorate.control.execution.access import Role
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.read_context import as_of, copy_context
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
 from quorate.control.queries.stale_data import why_outdated
@@ -131,9 +131,9 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
 
     `kind` selects a class of objects, and `object` selects one object.
     """
-    types = call.context.types
-    await in_thread(lambda: [types.find(name) for name in types.names()])  # some types take seconds
-    return properties.list_properties(call.context, call.query.get("kind", ""), call.query.get("object", ""))
+    context, kind = call.context, call.query.get("kind", "")
+    numerous = await in_thread(properties.numerous_properties, copy_context(context, context.types), kind)
+    return properties.list_properties(context, kind, call.query.get("object", ""), numerous)
 
 
 async def can_depend(call: Call[NoInput]) -> DependencyAnswer:

@@ -17,6 +17,9 @@ from quorate.schema.configuration import Configuration
 
 MAX_DEPTH: Final = 10
 """The largest depth of maps and lists in each other. A configuration has at most 7."""
+MAX_VALUES: Final = 150_000
+"""The largest number of values in a file. A value counts once more for each PATH_CHARACTERS of its path."""
+PATH_CHARACTERS: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"
 LONG_LIST: Final = 90
@@ -71,7 +74,7 @@ def read_file(text: str) -> FileContent:
     try:
         for event in parse(text, CSafeLoader):
             reader.take(event)
-            if len(content.problems) >= MAX_FILE_PROBLEMS or reader.too_deep:
+            if len(content.problems) >= MAX_FILE_PROBLEMS or reader.too_much:
                 content.is_whole = False
                 break
     except YAMLError as fault:
@@ -98,7 +101,8 @@ class _Reader:
         self._problems = content.problems
         self._open: list[_Open] = []
         self._documents = 0
-        self.too_deep = False
+        self._values = 0
+        self.too_much = False
 
     def take(self, event: Any) -> None:  # noqa: ANN401 - the library has no types
         line = event.start_mark.line + 1
@@ -132,7 +136,7 @@ class _Reader:
             items = former if isinstance(former, dict) else items  # the name is there twice, and both parts are checked
         self._open.append(_Open(self._add(items, None, line), items))
         if len(self._open) > MAX_DEPTH:
-            self.too_deep = True
+            self.too_much = True
             self._problems.append(error("file_too_deep", where=f"line {line}", most=MAX_DEPTH))
 
     def _add(self, value: object, name: str | None, line: int) -> str:
@@ -144,6 +148,11 @@ class _Reader:
                 self._problems.append(error("file_not_a_map", where=f"line {line}"))
             return ""
         inner = self._open[-1]
+        if isinstance(inner.items, list) or inner.key is None:  # a name and its value count as one
+            self._values += 1 + len(inner.path) // PATH_CHARACTERS
+        if self._values > MAX_VALUES:
+            self.too_much = True
+            self._problems.append(error("file_too_many_values", where=f"line {line}", most=MAX_VALUES))
         if isinstance(inner.items, list):
             path = f"{inner.path}.{len(inner.items)}"
             inner.items.append(value)

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Literal, Protocol, TypeVar
 
+from quorate.control.execution.resource_types import NO_TYPES, TypeCatalogue
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
@@ -54,6 +55,14 @@ class ReadContext(Protocol):
         """Return the process ids of this node's processes, by name."""
 
 
+class TypedReadContext(ReadContext, Protocol):
+    """Also gives access to the resource types."""
+
+    @property
+    def types(self) -> TypeCatalogue:
+        """Return the resource types of this node."""
+
+
 async def run_in_thread(query: Callable[[ReadContext], V], context: ReadContext) -> V:
     """Run `query` in a thread, on a copy of the node's present state.
 
@@ -62,13 +71,14 @@ async def run_in_thread(query: Callable[[ReadContext], V], context: ReadContext)
     return await in_thread(query, copy_context(context))
 
 
-def copy_context(context: ReadContext) -> ReadContext:
+def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> TypedReadContext:
     """Return a copy of the node's present state that does not change.
 
     Call this function only in the service's event loop.
     """
     return _ContextCopy(
         node=context.node,
+        types=types,
         view=context.view.copy_with_writes(()),
         _replica_age_s=context.replica_age_s(),
         _store_problems=context.store_problems(),
@@ -81,6 +91,7 @@ def copy_context(context: ReadContext) -> ReadContext:
 class _ContextCopy(LocalValue):
     node: int
     view: ClusterView
+    types: TypeCatalogue
     _replica_age_s: float
     _store_problems: tuple[Problem, ...]
     _votes_waiting: str

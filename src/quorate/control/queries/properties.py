@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import unknown_name
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.read_context import TypedReadContext, as_of
 from quorate.control.execution.wait import Outcome, node_drained
 from quorate.control.groups.group_sets import list_sets
 from quorate.control.nodes.join import MAX_NODES
@@ -39,13 +39,22 @@ _DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed"
 """The words that describe how far the drain of a node is."""
 
 
-def list_properties(context: Context, kind: str, name: str) -> PropertyList:
+def numerous_properties(context: TypedReadContext, kind: str) -> dict[str, list[ObjectProperties]]:
+    """Return the objects of those kinds that take long in a large cluster, by kind. A thread can do this on a copy."""
+    return {each: find(context) for each, find in _NUMEROUS.items() if kind in {"", each}}
+
+
+def list_properties(
+    context: Context, kind: str, name: str, numerous: Mapping[str, list[ObjectProperties]] | None = None
+) -> PropertyList:
     """Return the properties of one object, of all objects of one kind, or of all objects.
 
     If there is no object of this kind, return the properties that a new object would have, without a name. Raises
-    Refused if there is no object with this name.
+    Refused if there is no object with this name. `numerous` is the result of `numerous_properties`, if it is known.
     """
-    found = [made for each in ((kind,) if kind else CLASSES) for made in _OBJECTS[each](context)]
+    numerous = numerous_properties(context, kind) if numerous is None else numerous
+    kinds = (kind,) if kind else CLASSES
+    found = [made for each in kinds for made in (numerous[each] if each in _NUMEROUS else _OBJECTS[each](context))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]
     if name and not chosen:
         raise Refused([unknown_name(kind or "object", name, [one.name for one in found], "name")])
@@ -117,7 +126,7 @@ def _nodes(context: Context) -> list[ObjectProperties]:
     return made
 
 
-def _groups(context: Context) -> list[ObjectProperties]:
+def _groups(context: TypedReadContext) -> list[ObjectProperties]:
     view, made = context.view, []
     for own, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name.casefold()):
         spec: GroupSpec = known.record
@@ -217,13 +226,15 @@ def _interfaces(context: Context) -> list[ObjectProperties]:
     return made
 
 
+_NUMEROUS: dict[str, Callable[[TypedReadContext], list[ObjectProperties]]] = {
+    "group": _groups,
+    "resource": resource_properties,
+    "type": type_properties,
+}
 _OBJECTS: dict[str, Callable[[Context], list[ObjectProperties]]] = {
     "cluster": _cluster,
     "node": _nodes,
-    "group": _groups,
     "set": _sets,
-    "resource": resource_properties,
-    "type": type_properties,
     "network": _networks,
     "interface": _interfaces,
 }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.context import Context
+from quorate.control.execution.read_context import TypedReadContext
 from quorate.control.groups.requirements import required_words
 from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import Effective, object_properties
@@ -13,7 +13,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.properties import ObjectProperties
 
 
-def resource_properties(context: Context) -> list[ObjectProperties]:
+def resource_properties(context: TypedReadContext) -> list[ObjectProperties]:
     """Return the properties of every resource, sorted by name."""
     view, made = context.view, []
     for own, known in sorted(view.resources.items(), key=lambda entry: entry[1].record.name.casefold()):
@@ -64,7 +64,7 @@ def _declared(manifest: Manifest) -> dict[str, PropertyValue]:
     }
 
 
-def type_properties(context: Context) -> list[ObjectProperties]:
+def type_properties(context: TypedReadContext) -> list[ObjectProperties]:
     """Return the properties of every resource type that is built in or that a resource uses."""
     found = {name: context.types.find(name) for name in context.types.names()}
     for known in context.view.resources.values():

@@ -43,6 +43,11 @@ PROBLEMS: Final[Messages] = {
         cause="No configuration needs so many levels.",
         remedy="check the spaces at the beginning of the lines above",
     ),
+    "file_too_many_values": Message(
+        "the file has more than {most} values",
+        cause="The number is limited, because a node needs memory for each value.",
+        remedy="leave out the properties that have their default",
+    ),
     "file_value_unusable": Message(
         "{name} must have {expected}",
         cause="The value has another form, such as a map instead of a text. Often the spaces at the beginning of a "
