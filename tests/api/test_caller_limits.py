@@ -19,7 +19,7 @@ from quorate.api.app import build_app
 from quorate.api.caller_limits import THREADS_PER_CALLER
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
-from quorate.control.execution.access import Role
+from quorate.control.execution.access import Caller, Role
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources import ocf_metadata
 
@@ -176,6 +176,24 @@ async def test_viewer_who_has_used_up_the_share_of_the_event_loop_waits_and_othe
         assert not waiting.done()
         waiting.cancel()
         await asyncio.wait([waiting])
+
+
+async def test_node_works_on_few_requests_of_a_viewer_at_a_time() -> None:
+    release, started = asyncio.Event(), list[int]()
+
+    async def work() -> None:
+        started.append(1)
+        await release.wait()
+
+    with caller_limits.CallerLimits().admitted(Caller("vera", Role.VIEWER)) as share:
+        async with asyncio.TaskGroup() as requests:
+            for _ in range(10):
+                requests.create_task(share.run(work))
+            for _ in range(100):
+                await asyncio.sleep(0)
+            assert len(started) == caller_limits.MAX_RUNNING_REQUESTS
+            release.set()
+    assert len(started) == 10
 
 
 def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:

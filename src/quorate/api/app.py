@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import hashlib
 import logging
+import traceback
 from collections.abc import AsyncIterator, Callable, Coroutine
 from http import HTTPStatus
 from typing import Any, Final
@@ -380,11 +381,11 @@ class _Guarded:
         self._pattern, self._endpoint, self._sign_ins, self._limits = pattern, endpoint, sign_ins, limits
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        async with contextlib.AsyncExitStack() as until_sent:
+        with contextlib.ExitStack() as until_sent:
             response = await self._answer(Request(scope, receive, send), until_sent)
             await response(scope, receive, send)
 
-    async def _answer(self, request: Request, until_sent: contextlib.AsyncExitStack) -> Response:
+    async def _answer(self, request: Request, until_sent: contextlib.ExitStack) -> Response:
         pattern, sign_ins = self._pattern, self._sign_ins
         try:
             demand_own_page(request)
@@ -394,12 +395,13 @@ class _Guarded:
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
-            charged = await until_sent.enter_async_context(self._limits.admitted(caller_of(request)))
+            share = until_sent.enter_context(self._limits.admitted(caller_of(request)))
             request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
             if request.method == "GET":
                 departure.allow()
-            return await departure.or_result_of(charged(self._endpoint(request)))
+            return await departure.or_result_of(share.run(lambda: self._endpoint(request)))
         except Refused as refused:
+            traceback.clear_frames(refused.__traceback__)  # they would keep the whole input until a collection
             status = http_status(problem.code for problem in refused.problems)
             is_logged = refused.problems[0].code == "sign_in_refused"  # with the address of the browser
             if (status == HTTPStatus.FORBIDDEN and not is_logged) or pattern in _JOIN_PATHS:

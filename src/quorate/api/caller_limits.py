@@ -9,15 +9,16 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator
-from typing import Any, Final, TypeVar
+import types
+from collections.abc import Callable, Coroutine, Generator, Iterator
+from functools import partial
+from typing import Any, Final, TypeVar, cast
 
 from starlette.requests import ClientDisconnect
 
 from quorate.control.execution.access import Caller, Role
 from quorate.model.problems import Refused, error
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import first_of
 from quorate.runtime.threads import Pool, belonging_to
 
@@ -30,6 +31,8 @@ THREADS_PER_CALLER: Final = 2
 THREADS_PER_ADMINISTRATOR: Final = 6
 MAX_OPEN_REQUESTS: Final = 48
 """How many requests a viewer or an operator can have open on one node, including streams of events."""
+MAX_RUNNING_REQUESTS: Final = 4
+"""On how many requests of a viewer a node works at a time. Each of them can need many megabytes."""
 LOOP_SHARE: Final = 0.2
 """The part of the event loop's time that a viewer or an operator can use for long. Further requests wait."""
 BURST_S: Final = 0.5
@@ -41,44 +44,44 @@ _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 class _Share:
     """What one caller uses now."""
 
-    def __init__(self, threads: Pool) -> None:
-        self.threads = threads
+    def __init__(self, role: Role, threads: Pool) -> None:
         self.open_requests = 0
-        self.turn = asyncio.Lock()
-        self.used_until_s = 0.0
+        self._role, self._threads = role, threads
+        # Others can wait for the effect of their changes, which must not keep them from making the next one.
+        self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS) if role is Role.VIEWER else contextlib.nullcontext()
+        self._turn = asyncio.Lock()
+        self._used_until_s = 0.0
         """Until when the caller has used up the share of the event loop, in seconds since boot."""
 
+    async def run(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+        """Wait for the caller's turn, and then do the work of one request."""
+        async with self._running:
+            async with self._turn:  # so the event loop does its other work between two requests of a caller
+                await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
+            with belonging_to(self._threads):
+                return await _charged(work(), self.charge)
+
     def charge(self, used_s: float) -> None:
-        self.used_until_s = max(self.used_until_s, boot_time_s()) + used_s / LOOP_SHARE
+        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / LOOP_SHARE
 
 
-class _Charged(Coroutine[Any, Any, T]):
-    """Runs a coroutine, and charges a caller with the processor time of each of its steps."""
-
-    def __init__(self, work: Coroutine[Any, Any, T], share: _Share) -> None:
-        self._work, self._share = work, share
-        self.cr_code = getattr(work, "cr_code", None)
-        """The code that the task runs, for tools that describe tasks."""
-
-    @override
-    def send(self, value: object) -> object:
+@types.coroutine
+def _charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
+    """Await `work`, and call `charge` with the processor time of each of its steps, in seconds."""
+    step: Callable[[], object] = partial(work.send, None)
+    while True:
         began_s = time.thread_time()
         try:
-            return self._work.send(value)
+            awaited = step()
+        except StopIteration as ended:
+            return cast("T", ended.value)
         finally:
-            self._share.charge(time.thread_time() - began_s)
-
-    @override
-    def throw(self, *error: BaseException) -> object:  # type: ignore[override] # asyncio passes one error
-        return self._work.throw(error[0])
-
-    @override
-    def close(self) -> None:
-        self._work.close()
-
-    @override
-    def __await__(self) -> Generator[Any, None, T]:
-        raise TypeError("only a task can run this coroutine")
+            charge(time.thread_time() - began_s)
+        try:
+            yield awaited
+            step = partial(work.send, None)
+        except BaseException as raised:  # noqa: BLE001 - a cancellation, for example, which `work` must get
+            step = partial(work.throw, raised)
 
 
 class CallerLimits:
@@ -90,26 +93,20 @@ class CallerLimits:
         self._shares: dict[tuple[str, Role, bool], _Share] = {}
         """A share is never deleted, because its threads can outlive its requests. Only administrators create names."""
 
-    @contextlib.asynccontextmanager
-    async def admitted(
-        self, caller: Caller
-    ) -> AsyncIterator[Callable[[Coroutine[Any, Any, T]], Coroutine[Any, Any, T]]]:
-        """Count this block as one request of the caller. Raises Refused if the caller has too many.
-
-        Yield a function that makes the caller pay for the processor time of a coroutine, which a task must run.
-        """
+    @contextlib.contextmanager
+    def admitted(self, caller: Caller) -> Iterator[_Share]:
+        """Count this block as one open request of the caller. Raises Refused if the caller has too many."""
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
             most = THREADS_PER_ADMINISTRATOR if caller.role is Role.ADMINISTRATOR else THREADS_PER_CALLER
-            share = self._shares[key] = _Share(Pool(most, within=self._threads_of.get(caller.role, self._threads)))
+            share = self._shares[key] = _Share(
+                caller.role, Pool(most, within=self._threads_of.get(caller.role, self._threads))
+            )
         if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS:
             raise Refused([error("too_many_requests", caller=caller.name, most=MAX_OPEN_REQUESTS)])
         share.open_requests += 1
         try:
-            async with share.turn:  # so the event loop does its other work between two requests of a caller
-                await asyncio.sleep(share.used_until_s - BURST_S - boot_time_s() if caller.role in _LIMITED else 0)
-            with belonging_to(share.threads):
-                yield lambda work: _Charged(work, share)
+            yield share
         finally:
             share.open_requests -= 1
 
