@@ -22,7 +22,6 @@ from quorate.control.backup.backup import take_backup
 from quorate.control.cluster import sessions
 from quorate.control.cluster.sessions import MAX_SESSIONS
 from quorate.control.execution import executor
-from quorate.control.execution.access import Caller, Role
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.line_limit import MAX_LINES
@@ -252,7 +251,7 @@ async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console
     world, now_s = console.world, int(console.world.now_s)
     certificate = UserCertificate(name="bob", role="viewer", issued_at=world.wall_time(), expires_s=now_s + 100)
     await world.put((f"{keys.USER}ab", certificate))
-    caller, code = Caller("bob", Role.VIEWER, key="ab"), sessions.hash_of("code")
+    caller, code = world.caller_with_key("ab"), sessions.hash_of("code")
     await run(world, lambda view, context: sessions.make_link(view, caller, 1, code, context))
     async with console.client(await console.session(code="code")) as http:
         bob = await console.session(code=(await http.post("/v1/sign-in-link")).json()["code"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
@@ -13,6 +14,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.api.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import delete_group, group_offline, group_online
+from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.budgets import Budgets
 from quorate.web.cluster_now import ClusterNow
@@ -54,6 +56,18 @@ async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_ch
         assert [await anext(events) for _ in range(3)][-1].startswith(b"event: silent")
         await live.stop()
     assert "no number" in hidden_faults()
+
+
+async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory, tmp_path: Path) -> None:
+    async with Service(tmp_path / "console.sock") as service, asyncio.timeout(20):
+        live = Live(service)
+        events = live.follow(SESSION, lambda _: 0.0)
+        while not (await anext(events)).startswith(b"event: changed"):
+            pass
+        await world.delete(keys.SESSION + hash_of(SESSION))
+        async for _ in events:
+            pass
+        await live.stop()
 
 
 async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one_disappears(

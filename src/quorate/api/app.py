@@ -35,6 +35,7 @@ from quorate.api.routes import (
     METRICS_PATH,
     OPENAPI_PATH,
     ROUTES,
+    SIGN_IN_LINK_PATH,
     SIGN_IN_PATH,
     Route,
 )
@@ -396,6 +397,8 @@ class _Guarded:
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
             share = until_sent.enter_context(self._limits.admitted(caller_of(request)))
+            if pattern == SIGN_IN_LINK_PATH:
+                sign_ins.count_link(caller_of(request))
             request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
             if request.method == "GET":
                 departure.allow()

@@ -22,6 +22,7 @@ from quorate.runtime.overriding import override
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
 WITH_ROLE: Final = "x-quorate-role"
+WITH_CREDENTIAL: Final = "x-quorate-credential"
 CONNECT_LIMIT_S: Final = 2.5
 """The time limit for a TCP connection, and again for its TLS handshake, in seconds.
 
@@ -41,13 +42,16 @@ def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | Non
         return None
     # During an upgrade, a node with the former version sends no role. It has checked the role itself.
     granted = sender.role if role is None else Role.__members__.get(role.upper(), Role.NOBODY)
-    return Caller(name, granted, is_forwarded=True)
+    return Caller(name, granted, is_forwarded=True, credential=unquote(headers.get(WITH_CREDENTIAL, "")))
 
 
 def _headers_for(caller: Caller | None) -> dict[str, str]:
     """Return the headers from which `forwarded_caller` reads the caller."""
+    if caller is None:
+        return {}
     # The name is percent-encoded, because a header allows neither line breaks nor characters beyond ASCII.
-    return {} if caller is None else {ON_BEHALF_OF: quote(caller.name), WITH_ROLE: caller.role.name.lower()}
+    name, role, credential = quote(caller.name), caller.role.name.lower(), quote(caller.credential)
+    return {ON_BEHALF_OF: name, WITH_ROLE: role, **({WITH_CREDENTIAL: credential} if credential else {})}
 
 
 class Forwarder:

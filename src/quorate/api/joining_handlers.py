@@ -43,7 +43,9 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
     secret, fingerprint = context.entropy(SECRET_BYTES), context.signer.fingerprint()
 
     def command(view: ClusterView, change_context: ChangeContext) -> Change[NewToken]:
-        return tokens.create_token(view, change_context, call.body, fingerprint=fingerprint, secret=secret)
+        return tokens.create_token(
+            view, change_context, call.body, fingerprint=fingerprint, secret=secret, credential=call.caller.credential
+        )
 
     return await execute(context, command, call.change_context())
 

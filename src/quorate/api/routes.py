@@ -154,6 +154,8 @@ def _administrator_route(method: str, path: str, handler: Handler, *query: str) 
     return Route(method, path, Role.ADMINISTRATOR, handler, (*CHANGE_PARAMETERS, *query))
 
 
+SIGN_IN_LINK_PATH: Final = "/v1/sign-in-link"
+
 _SINGLE_ROUTES: Final = (
     _read_route("/v1/me", handlers.who_am_i),
     Route("POST", "/v1/me/certificate", Role.VIEWER, user_handlers.renew_own_certificate),
@@ -163,8 +165,8 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("PUT", "/v1/users/{name}/password", user_handlers.set_password),
     Route("GET", "/v1/sessions", Role.ADMINISTRATOR, answer_of(sessions.list_sessions)),
     _administrator_route("DELETE", "/v1/sessions/{name}", change_by(sessions.end_session)),
-    Route("POST", "/v1/sign-in-link", Role.VIEWER, user_handlers.make_sign_in_link),
-    _administrator_route("POST", "/v1/users/{name}/revoke", change_by(users.revoke_user, None)),
+    Route("POST", SIGN_IN_LINK_PATH, Role.VIEWER, user_handlers.make_sign_in_link),
+    _administrator_route("POST", "/v1/users/{name}/revoke", user_handlers.revoke_user),
     _read_route("/v1/cluster", answer_in_thread(status.cluster_status)),
     _administrator_route("PATCH", "/v1/cluster", handlers.change_cluster),
     _operator_route("/v1/cluster/resume-failover", change_by(cluster.resume_failover)),

@@ -20,6 +20,7 @@ from quorate.api.wrong_passwords import WrongPasswords
 from quorate.control.cluster import sessions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.context import Context
+from quorate.control.execution.credentials import password_credential, valid_credentials
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused, execute, new_change_context
 from quorate.model import keys
 from quorate.model.base import encode
@@ -39,6 +40,8 @@ SECRET_BYTES: Final = 32
 MIN_PASSWORD: Final = 12
 MAX_WAITING: Final = 20
 """How many people can wait until their passwords are checked."""
+MAX_LINKS: Final = 30
+"""How many links one person can make on one node in a minute."""
 SIMULTANEOUS_CHECKS: Final = 2
 """Each check takes 19 MiB of memory and much processor time."""
 
@@ -49,6 +52,7 @@ class SignIns:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._wrong, self._lines = WrongPasswords(), LineLimit()
+        self._links = LineLimit(MAX_LINKS)
         self._only_here: dict[str, SignedIn] = {}
         """The sessions that began while the cluster had no majority. They can only read, and end with the password."""
         self._waiting = 0
@@ -68,6 +72,11 @@ class SignIns:
             task.add_done_callback(self._extensions.discard)
         return person
 
+    def count_link(self, caller: Caller) -> None:
+        """Count a request for a link. Raises Refused if the caller has made too many."""
+        if caller.role and self._links.admit((caller.name, caller.role), boot_time_s()) is None:
+            raise Refused([error("too_many_links", caller=caller.name, most=MAX_LINKS)])
+
     async def sign_in(self, request: SignInRequest) -> SignInAnswer:
         """Begin a session for a person who knows the password, or has a link. Raises Refused."""
         session = session_text(secrets.token_urlsafe(SECRET_BYTES), request.source)
@@ -84,7 +93,7 @@ class SignIns:
             )
             return self._begun(session, begun, "link")
         password = await self._check_password(request)
-        name, credential = password.name, sessions.password_credential(password)
+        name, credential = password.name, password_credential(password)
         begun = sessions.new_session(name, password.role, credential, request.source, self._context.wall_time_s())
         try:
             await execute(
@@ -94,7 +103,7 @@ class SignIns:
             )
         except (TemporarilyRefused, ChangeOutcomeUnknown):
             reading = sessions.new_session(name, "viewer", credential, request.source, begun.began_s)
-            valid = sessions.valid_credentials(self._context.view, reading.began_s)
+            valid = valid_credentials(self._context.view, reading.began_s)
             for unneeded in sessions.unneeded_sessions(self._only_here, reading, valid):
                 del self._only_here[unneeded]
             self._only_here[own] = reading

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import secrets
 
 from quorate.api.call import Call, NoInput
 from quorate.api.sign_in import SECRET_BYTES, hashed
 from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import execute
+from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
 from quorate.control.execution.read_context import utc_text
 from quorate.core.core_group import cluster_addresses
+from quorate.model.problems import Refused, error
 from quorate.model.sessions import LINK_S
 from quorate.model.users import UserCertificate
 from quorate.schema.changes import ChangeResponse
@@ -55,6 +57,20 @@ async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
             view, call.name, call.body.role, hashed_password, change_context
         )
     )
+
+
+async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
+    """Revoke all certificates of a person, delete the password, and end all sessions and unused join tokens."""
+    name = call.name
+    answer = await call.run_change(lambda view, change_context: users.revoke_user(view, name, change_context), None)
+    if "follow" in call.query:
+        return answer
+    with contextlib.suppress(TemporarilyRefused):  # its answer would say that nothing was changed
+        for _ in range(MAX_ATTEMPTS):
+            rest = await execute(call.context, lambda view, at: users.revoke_rest(view, name, at), call.step_context())
+            if not rest.changed:
+                return answer
+    raise ChangeOutcomeUnknown(Refused([error("revocation_unfinished", where=f"user.{name}", user=answer.name)]))
 
 
 async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkAnswer:

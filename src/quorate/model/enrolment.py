@@ -79,6 +79,9 @@ class TokenRecord(Value, frozen=True, kw_only=True):
     keys_number: int = 0
     """The number of the shared keys when the token was made. Records of older releases do not have this number, and it
     is then 0."""
+    credential: str = ""
+    """The password or certificate of the author. An unused token counts only as long as this does. Empty if root has
+    made the token on a node, and in records of older releases."""
 
 
 class AuditRecord(Value, frozen=True, kw_only=True):

@@ -13,7 +13,8 @@ PERIOD_S: Final = 60.0
 class LineLimit:
     """Counts the lines of each kind. The number of kinds must be limited."""
 
-    def __init__(self) -> None:
+    def __init__(self, most: int = MAX_LINES) -> None:
+        self._most = most
         self._counted: dict[Hashable, tuple[float, int]] = {}
         """For each kind: when its present period began, and how many lines it has caused since then."""
 
@@ -25,8 +26,8 @@ class LineLimit:
         since_s, lines = self._counted.get(kind, (now_s, 0))
         left_out = 0
         if now_s - since_s >= PERIOD_S:
-            since_s, lines, left_out = now_s, 0, max(lines - MAX_LINES, 0)
+            since_s, lines, left_out = now_s, 0, max(lines - self._most, 0)
         self._counted[kind] = since_s, lines + 1
-        if lines >= MAX_LINES:
+        if lines >= self._most:
             return None
         return {"left_out": left_out} if left_out else {}

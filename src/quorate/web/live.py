@@ -21,7 +21,7 @@ from quorate.web.service import NotDone, Service
 ALIVE_S: Final = 1.0
 """A page gets a sign of life at least this often."""
 AGE_PERIOD_S: Final = 2.0
-"""How often the service is asked how old its data are, while pages are open."""
+"""How often the service is asked how old its data are and if each session still counts, while pages are open."""
 PAUSE_S: Final = 1.0
 """The pause before the service is asked for events again."""
 
@@ -52,7 +52,7 @@ class Live:
         if self._reader is None or self._reader.done():
             self._reader = start_supervised("changes", lambda: self._read(note))
         if self._watcher is None or self._watcher.done():
-            self._watcher = start_supervised("age of the data", self._watch_age)
+            self._watcher = start_supervised("sessions and age of the data", self._watch)
         try:
             yield b"retry: 1000\n\n"
             while self._sessions[session]:  # otherwise, the service does not know the session any more
@@ -94,17 +94,25 @@ class Live:
         if tasks:
             await asyncio.wait(tasks)
 
-    async def _watch_age(self) -> None:
-        """Let the pages ask again while the data of the service are old, because then no change tells them anything."""
-        was_late = False
+    async def _watch(self) -> None:
+        """End the streams of sessions that have ended.
+
+        Also let the pages ask again while the data of the service are old, because then no change tells them anything.
+        """
+        was_late = is_late = False
         while self._sessions:
             await asyncio.sleep(AGE_PERIOD_S)
-            with contextlib.suppress(NotDone):
-                me = await self._service.read(next(iter(self._sessions), ""), "/v1/me", WhoAmI)
-                is_late = me.as_of is not None and me.as_of.age_s >= LATE_S
-                if is_late or was_late:
-                    self.changed()
-                was_late = is_late
+            for session in tuple(self._sessions):
+                try:
+                    me = await self._service.read(session, "/v1/me", WhoAmI)
+                except NotDone as problem:
+                    if problem.status == 403:
+                        del self._sessions[session]
+                else:
+                    is_late = me.as_of is not None and me.as_of.age_s >= LATE_S
+            if is_late or was_late:
+                self.changed()
+            was_late = is_late
 
     async def _read(self, note: Note) -> None:
         while self._sessions:

@@ -109,9 +109,10 @@ def list_users(session: Session) -> None:
 @click.argument("name", metavar="PERSON")
 @changes
 def revoke_user(session: Session, name: str) -> None:
-    r"""Take all access away from a person.
+    r"""Take the access of a person away.
 
-    The cluster refuses the certificates and the password of this person at once.
+    The cluster refuses the certificates, the password and the unused join tokens of this person at once. Access that
+    the person has given to other names remains: `quorate user list` shows it.
 
     \b
     Example:

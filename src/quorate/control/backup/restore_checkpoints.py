@@ -72,7 +72,8 @@ async def _put(
     for number in range(state.chunks):
         chunk = wanted.chunks[keys.checkpoint_chunk(spec.id, point.id, state.slot, number)]
         put = Put(keys.checkpoint_chunk(spec.id, point.id, slot, number), chunk)
-        await context.store.commit(guards, [put], timeout_s=WRITE_LIMIT_S)
+        if not (await context.store.commit(guards, [put], timeout_s=WRITE_LIMIT_S)).succeeded:
+            raise Refused([error("restore_unfinished", where=spec.name)])
     most = max(state.chunks, there.record.most if there is not None else 0)
     made = replace(state, slot=slot, begun_chunks=most, problem="", node=0)
     present = with_damaged_revisions(view, (guard(key, there),))

@@ -10,21 +10,22 @@ from __future__ import annotations
 
 import hashlib
 import itertools
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Final, get_args
 
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, put
+from quorate.control.execution.credentials import node_credential, valid_credentials
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, utc_text
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.problems import Refused, error, quoted
+from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import Write, guard
 from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S, Password, SignedIn, SignInLink
-from quorate.model.users import RoleName, UserCertificate
+from quorate.model.users import RoleName
 from quorate.schema.users import SessionList, SessionView
 
 SHOWN_CHARACTERS: Final = 12
@@ -42,38 +43,7 @@ def hash_of(secret: str) -> str:
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
-def password_credential(password: Password) -> str:
-    """Return the credential of a password. Each new password has another one, because its hash has another salt."""
-    return f"password {hash_of(password.hash)}"
-
-
-def _certificate_credential(key: str, certificate: UserCertificate) -> str:
-    return f"certificate {key} {certificate.role} {certificate.issued_at}"  # a renewal changes none of these
-
-
-def _node_credential(node: int) -> str:
-    return f"node {node}"  # root on this node; no other node ever gets this number
-
-
-def valid_credentials(view: ClusterView, now_s: float) -> set[str]:
-    """Return the credentials that give access now."""
-    return {
-        *(password_credential(known.record) for known in view.passwords.values()),
-        *(_certificate_credential(key, one.record) for key, one in view.users.items() if one.record.expires_s > now_s),
-        *map(_node_credential, view.nodes),
-    }
-
-
-def _credential_of(view: ClusterView, caller: Caller, own_node: int) -> str:
-    """Return what gives the caller access. Return an empty text if the caller's certificate was revoked meanwhile."""
-    if not caller.key:
-        return caller.credential or _node_credential(own_node)
-    if caller.key in view.users:
-        return _certificate_credential(caller.key, view.users[caller.key].record)
-    return next((_node_credential(node) for node, one in view.nodes.items() if one.record.public_key == caller.key), "")
-
-
-def _counts(record: SignedIn | SignInLink, valid: set[str], now_s: float) -> bool:
+def _counts(record: SignedIn | SignInLink, valid: Container[str], now_s: float) -> bool:
     return record.until_s >= now_s and record.credential in valid
 
 
@@ -99,15 +69,27 @@ def set_password(
     change = Change(
         (guard(key, present),),
         (put(key, record), *end_access(view, name)),
-        ChangeResult(id=name.casefold(), name=name),
+        ChangeResult(id=name.casefold(), name=name, warnings=_higher_role_warnings(view, record, change_context.at_s)),
     )
     return audited(change, change_context, "set password", "user", role)
 
 
+def _higher_role_warnings(view: ClusterView, password: Password, now_s: float) -> tuple[Problem, ...]:
+    """Return a warning if a certificate gives the person a higher role than the password."""
+    highest = max((password.role, *_certificate_roles(view, password.name, now_s)), key=lambda role: Role[role.upper()])
+    if highest == password.role:
+        return ()
+    return (warning("certificate_has_higher_role", where="role", user=password.name, role=highest),)
+
+
+def _certificate_roles(view: ClusterView, name: str, now_s: float) -> set[RoleName]:
+    valid = (known.record for known in view.users.values() if known.record.expires_s > now_s)
+    return {record.role for record in valid if record.name.casefold() == name.casefold()}
+
+
 def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
     """Return the role of a person's valid certificates. Return an empty text if there is not exactly one such role."""
-    valid = (known.record for known in view.users.values() if known.record.expires_s > now_s)
-    roles = {record.role for record in valid if record.name.casefold() == name.casefold()}
+    roles = _certificate_roles(view, name, now_s)
     return roles.pop() if len(roles) == 1 else ""
 
 
@@ -124,7 +106,7 @@ def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[S
     return Change((guard(key, None),), (put(key, record), *deletions), record)
 
 
-def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: set[str]) -> list[str]:
+def unneeded_sessions(present: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
     """Return the sessions to delete when `new` begins: first the person's oldest ones, then those that have ended."""
     ended = {own for own, record in present.items() if not _counts(record, valid, new.began_s)}
     same = [own for own, record in present.items() if own not in ended and _is_of(record, new.name)]
@@ -154,7 +136,7 @@ def make_link(
     Former links of the caller, and links that have expired, are deleted.
     """
     role = next(one for one in get_args(RoleName) if one == caller.role.name.lower())
-    now_s, credential = change_context.at_s, _credential_of(view, caller, own_node)
+    now_s, credential = change_context.at_s, caller.credential or node_credential(own_node)
     record = SignInLink(name=caller.name, role=role, until_s=now_s + LINK_S, credential=credential)
     links = {own: known.record for own, known in view.sign_in_links.items()}
     former = [own for own, link in links.items() if link.name == caller.name]

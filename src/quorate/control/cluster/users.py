@@ -23,7 +23,6 @@ from quorate.control.execution.change import (
 )
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, api_addresses, utc_text
-from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_addresses
 from quorate.model import keys
@@ -118,23 +117,43 @@ def renew_certificate(
 def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Revoke all certificates of a person, delete the person's password, and end all sessions in the console.
 
-    The person loses access at once, even on connections that are open. Sessions end with their credential, also those
-    that this change does not delete.
+    The person loses access at once, even on connections that are open. Sessions and join tokens end with their
+    credential, also those that this change does not delete.
+
+    The change has no guards, because the person could make them fail again and again. So it misses a certificate that
+    is issued at the same moment: `revoke_rest` must follow.
     """
-    folded = name.casefold()
-    certificates = {keys.USER + key: known for key, known in sorted(view.users.items())}
-    passwords = {keys.PASSWORD + key: known for key, known in view.passwords.items()}
-    people: dict[str, Known[UserCertificate] | Known[Password]] = {**certificates, **passwords}
-    found = {key: known for key, known in people.items() if known.record.name.casefold() == folded}
+    people = _access_records(view)
+    found = {key: record for key, record in people.items() if record.name.casefold() == name.casefold()}
     if not found:
-        raise Refused([unknown_name("user", name, {known.record.name for known in people.values()}, "user")])
-    shown = next(iter(found.values())).record.name
+        raise Refused([unknown_name("user", name, {record.name for record in people.values()}, "user")])
+    shown = next(iter(found.values())).name
+    has_given = any(record.author.casefold() == name.casefold() for key, record in people.items() if key not in found)
+    could_give = has_given or any(record.role == "administrator" for record in found.values())
+    warnings = (warning("given_access_remains", where=f"user.{shown}", user=shown),) if could_give else ()
     change = Change(
-        tuple(guard(key, known) for key, known in found.items()),
-        (*(delete(key) for key in found), *end_access(view, name)),
-        ChangeResult(id=next(iter(found)).partition("/")[2], name=shown),
+        (),
+        (*map(delete, sorted({*found, keys.PASSWORD + name.casefold()})), *end_access(view, name)),
+        ChangeResult(id=next(iter(found)).partition("/")[2], name=shown, warnings=warnings),
     )
-    return audited(change, change_context, "revoke", "user", counted(len(found), "access") if len(found) > 1 else "")
+    certificates = sum(key.startswith(keys.USER) for key in found)
+    parts = [counted(certificates, "certificate")] + ["the password"] * (len(found) - certificates)
+    return audited(change, change_context, "revoke", "user", " and ".join(parts) if len(found) > 1 else "")
+
+
+def revoke_rest(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+    """Revoke the access that a person has got during the revocation. Change nothing if there is none."""
+    if any(record.name.casefold() == name.casefold() for record in _access_records(view).values()):
+        return revoke_user(view, name, change_context)
+    return no_change(ChangeResult(id=name, name=name, changed=False))
+
+
+def _access_records(view: ClusterView) -> dict[str, UserCertificate | Password]:
+    """Return the certificates and passwords of all people, by their keys in the database."""
+    return {
+        **{keys.USER + key: known.record for key, known in sorted(view.users.items())},
+        **{keys.PASSWORD + key: known.record for key, known in view.passwords.items()},
+    }
 
 
 def list_users(context: ReadContext) -> UserList:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable, Mapping
 
+from quorate.control.execution.credentials import certificate_credential, node_credential
 from quorate.model.base import LocalValue
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
@@ -44,7 +45,7 @@ class Caller(LocalValue):
     `key` is empty if the request came over the Unix socket of this machine.
     """
     credential: str = ""
-    """What gave access to the caller's session in the console. Empty if the request does not come from a session."""
+    """The password, certificate or node that gives access. Empty for root on this machine, and for strangers."""
 
 
 UNKNOWN_CALLER = Caller("", Role.NOBODY)
@@ -61,10 +62,10 @@ def caller_with_key(key: str, nodes: Iterable[NodeSpec], users: Mapping[str, Use
     """
     user = users.get(key)
     if user is not None and user.expires_s > now_s:  # a stolen authority could sign for any time
-        return Caller(user.name, Role[user.role.upper()], key=key)
+        return Caller(user.name, Role[user.role.upper()], key=key, credential=certificate_credential(key, user))
     node = next((spec for spec in nodes if key and spec.public_key == key), None)
     if node is not None:
-        return Caller(node.name, Role.ADMINISTRATOR, is_node=True, key=key)
+        return Caller(node.name, Role.ADMINISTRATOR, is_node=True, key=key, credential=node_credential(node.node))
     return Caller("", Role.NOBODY, key=key)
 
 

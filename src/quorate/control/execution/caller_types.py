@@ -11,24 +11,32 @@ from collections.abc import Mapping
 from typing import cast
 
 from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.caller_store import CallerStore
 from quorate.control.execution.context import Context
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
+from quorate.ports.store import Store
 
 
 def context_for(caller: Caller, context: Context) -> Context:
-    """Return the context for one request. For a caller below administrator, it knows only installed and used types."""
-    return context if caller.role >= Role.ADMINISTRATOR else cast("Context", _LimitedContext(context))
+    """Return the context for one request.
+
+    It writes only while the caller has access. Below administrator, it knows only installed and used types.
+    """
+    return cast("Context", _LimitedContext(context, caller))
 
 
 class _LimitedContext:
-    """Is the same as another context, except for its catalogue."""
+    """Is the same as another context, except for its catalogue and its database."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, caller: Caller) -> None:
         self._context = context
-        self.types: TypeCatalogue = _KnownTypes(context)
+        if caller.role < Role.ADMINISTRATOR:
+            self.types: TypeCatalogue = _KnownTypes(context)
+        if caller.credential:
+            self.store: Store = CallerStore(context, caller)
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._context, name)

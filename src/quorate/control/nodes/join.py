@@ -14,6 +14,7 @@ from typing import Final, Literal
 
 from quorate.control.cluster.replace_keys import newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, no_change, put, with_audit_record
+from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.execution.read_context import utc_text
 from quorate.control.nodes.join_networks import network_problems, new_networks
@@ -25,7 +26,7 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.model.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import KeyValue, Put, Unchanged, guard
+from quorate.model.records import Guard, KeyValue, Put, Unchanged, guard
 from quorate.model.versions import Software
 from quorate.wire.join_token import SECRET_BYTES, secret_hash
 
@@ -74,6 +75,7 @@ def enrol(
             # The answer contains the shared keys. An evicted node could repeat a request that it has once answered.
             raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
+    author = author_guards(view, record, change_context.at_s)
     problems = joining_problems(view, cluster.record, request, change_context.at_s)
     problems += time_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
@@ -103,7 +105,17 @@ def enrol(
             guards=(*change.guards, guard(key, None), guard(name_key, None)),
             writes=(*change.writes, put(key, network), Put(name_key, network.id.encode())),
         )
-    return change
+    return replace(change, guards=(*change.guards, *author))
+
+
+def author_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
+    """Return the guards that the author of an unused token still has access. Raises Refused if the access has ended."""
+    if not token.credential:
+        return ()
+    found = valid_credentials(view, at_s).get(token.credential)
+    if found is None:
+        raise Refused([error("token_author_without_access", where="token")])
+    return (found,)
 
 
 def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:

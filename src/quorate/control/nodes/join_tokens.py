@@ -6,11 +6,13 @@ join with the id. The replica has no tokens, so these functions read them from t
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Final, Literal
 
 from quorate.control.cluster.replace_keys import newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change, put, with_audit_record
 from quorate.control.execution.context import Context
+from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import api_addresses, utc_text
@@ -28,9 +30,18 @@ ID_LETTERS: Final = 12
 
 
 def create_token(
-    view: ClusterView, change_context: ChangeContext, request: TokenRequest, *, fingerprint: bytes, secret: bytes
+    view: ClusterView,
+    change_context: ChangeContext,
+    request: TokenRequest,
+    *,
+    fingerprint: bytes,
+    secret: bytes,
+    credential: str = "",
 ) -> Change[NewToken]:
-    """Create a token with which one machine can join. The token contains the API addresses of all nodes."""
+    """Create a token with which one machine can join. The token contains the API addresses of all nodes.
+
+    `credential` is what gives the author access. The token ends with it.
+    """
     hours = request.hours
     if not 1 <= hours <= MAX_TOKEN_HOURS:
         raise Refused([error("token_hours", where="hours", hours=hours, most=MAX_TOKEN_HOURS)])
@@ -44,6 +55,7 @@ def create_token(
         use=use,
         author=change_context.author,
         keys_number=newest_key_number(view),
+        credential=credential,
     )
     token_id = secret_hash(secret)[:ID_LETTERS]
     expires_at = utc_text(expires_s, "milliseconds")
@@ -59,7 +71,9 @@ async def list_tokens(context: Context) -> TokenList:
     Raises TemporarilyRefused if the database cannot be read.
     """
     stored = await read_store(context, prefixes=(keys.TOKEN,))
-    shown = [_view(context.view, item, context.wall_time_s()) for item in stored.items]
+    now_s = context.wall_time_s()
+    valid = valid_credentials(context.view, now_s)
+    shown = [_view(context.view, item, valid, now_s) for item in stored.items]
     return TokenList(tokens=tuple(sorted(shown, key=lambda token: (token.created_at, token.id), reverse=True)))
 
 
@@ -111,7 +125,7 @@ def _record(item: KeyValue) -> TokenRecord | None:
         return None
 
 
-def _view(view: ClusterView, item: KeyValue, now_s: float) -> TokenView:
+def _view(view: ClusterView, item: KeyValue, valid: Container[str], now_s: float) -> TokenView:
     token_id = item.key.removeprefix(keys.TOKEN)[:ID_LETTERS]
     record = _record(item)
     if record is None:
@@ -119,7 +133,7 @@ def _view(view: ClusterView, item: KeyValue, now_s: float) -> TokenView:
     state: TokenState = "expired" if record.expires_s < now_s else "open"
     if state == "open" and 0 < record.keys_number < newest_key_number(view):
         state = "outdated"
-    if record.revoked_at:
+    if record.revoked_at or (state == "open" and record.credential and record.credential not in valid):
         state = "revoked"
     if record.used_by:
         state = "used"

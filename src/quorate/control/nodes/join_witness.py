@@ -10,7 +10,7 @@ import ipaddress
 from quorate.control.cluster.replace_keys import newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
-from quorate.control.nodes.join import check_token, time_problems
+from quorate.control.nodes.join import author_guards, check_token, time_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
@@ -59,6 +59,7 @@ def enrol_witness(
         if former is None or not _gets_keys(view, former.record):
             raise Refused([error("token_of_former_witness", where="token")])
         return no_change(answer)
+    author = author_guards(view, record, change_context.at_s)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)
     problems += time_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
@@ -87,7 +88,7 @@ def enrol_witness(
         if other != key_hash and known.record.endpoint == enrolled.endpoint
     ]
     change = Change(
-        (Unchanged(token.key, token.mod_revision), guard(key, former)),
+        (Unchanged(token.key, token.mod_revision), guard(key, former), *author),
         (put(token.key, used), put(key, enrolled), *map(delete, replaced)),
         answer,
     )

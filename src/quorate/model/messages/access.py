@@ -37,10 +37,38 @@ PROBLEMS: Final[Messages] = {
         cause="The number is limited, so that one transaction can always revoke all certificates of a person.",
         remedy="choose another name, or revoke the present certificates: quorate user revoke {name}",
     ),
+    "access_ended": Message(
+        "the access of {caller} has ended while this request was under way",
+        cause="The certificate or password was revoked or replaced, or has expired. From then on, a request changes "
+        "nothing more.",
+        remedy="sign in again, or ask an administrator for new access",
+        status=403,
+    ),
+    "given_access_remains": Message(
+        "{user} may have given access to other names or let machines join, and this access remains",
+        cause="A revocation ends only the certificates, password, sessions and unused join tokens of this name.",
+        remedy="see who has access and who gave it: quorate user list; see what the person did: quorate history list",
+    ),
+    "revocation_unfinished": Message(
+        "the access of {user} was revoked, but the person may have got a new certificate at the same moment",
+        cause="The database stopped answering before this was checked, or new certificates came again and again.",
+        remedy="run the command again, until it succeeds or does not know the name: quorate user revoke {user!q}",
+    ),
+    "certificate_has_higher_role": Message(
+        "{user} still has a certificate with the role {role}",
+        cause="The role of a password counts only for sessions that begin with this password.",
+        remedy="to lower the role, take all access away and then give new access: quorate user revoke {user!q}",
+    ),
     "sign_in_delayed": Message(
         "too many wrong passwords came from this address",
         cause="Each further wrong password makes the wait longer, so that nobody can try many passwords.",
         remedy="try again in {seconds} s, or make a link: quorate console",
+        status=429,
+    ),
+    "too_many_links": Message(
+        "{caller} has made {most} links for the console within a minute",
+        cause="Each link is a write in the cluster database, so the number is limited.",
+        remedy="try again in a minute",
         status=429,
     ),
     "too_many_requests": Message(
@@ -217,6 +245,11 @@ PROBLEMS: Final[Messages] = {
         "this token is unknown or already used",
         cause="Each token lets one machine join. The answer is the same for unknown and for used tokens, so "
         "that nobody can find out tokens by trying.",
+        remedy=_JOIN_AGAIN,
+    ),
+    "token_author_without_access": Message(
+        "this token has ended with the access of the person who made it",
+        cause="The certificate or password with which the token was made was revoked or replaced, or has expired.",
         remedy=_JOIN_AGAIN,
     ),
     "token_revoked": Message(
