@@ -33,6 +33,9 @@ _OTHER_COLOURS = {"FORCE_COLOR", "TTY_COMPATIBLE"}
 
 def main() -> None:
     """Run the command that the user wrote into the arguments of this process."""
+    # Every process of a node or witness host descends from this one. With the umask 000 of a careless shell, any user
+    # could replace the files that root obeys. A stricter umask stays.
+    os.umask(os.umask(0o077) | 0o022)
     try:
         text = status_text(sys.argv[1:])
     except KeyboardInterrupt:

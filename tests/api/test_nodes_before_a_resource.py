@@ -100,6 +100,18 @@ def test_command_line_warns_only_of_the_properties_that_are_changed(lacking: Two
     assert "node_check_failed" not in lacking.line.printed[-1]
 
 
+def test_unsafe_path_has_its_own_warning_also_if_only_the_user_is_changed(nodes: TwoNodes) -> None:
+    create(nodes, TYPE, "--set", "user=nobody", "--set", "command_line=/opt/shop")
+    unsafe = NodeCheck(code="path_safe", words="", passed=False, reason="eve can change it", property="command_line")
+    for world in nodes.worlds:
+        world.checks[TYPE] = (unsafe,)
+    nodes.line.run(
+        "resource", "set", "shop", "--endpoint", f"https://127.0.0.1:{nodes.first.port}", "--set", "user=root"
+    )
+    assert "command_line is not safe on node1 and node2: eve can change it [path_unsafe_on" in nodes.line.printed[-1]
+    assert "--possible-owner" not in nodes.line.printed[-1]
+
+
 @pytest.mark.root
 def test_alert_command_and_backup_folder_that_a_user_can_redirect_get_a_warning(
     nodes: TwoNodes, tmp_path: Path

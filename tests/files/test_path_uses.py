@@ -95,7 +95,27 @@ def test_file_is_safe_only_if_root_alone_can_change_it_and_every_folder_above(ho
     [
         ("generic_application", {"command_line": "HOME/bin/run now", "user": "root"}, ["command_line"]),
         ("generic_application", {"command_line": "HOME/bin/run now", "user": "nobody"}, []),
-        ("generic_application", {"command_line": "ls HOME/bin/run", "user": "root"}, []),
+        ("generic_application", {"command_line": "ls tmp /dev/null HOME/missing", "user": "root"}, []),
+        *(
+            ("generic_application", {"command_line": command, "user": "root"}, ["command_line"])
+            for command in (
+                "env A=1 python3 HOME/bin/run",
+                "bash -o pipefail HOME/bin/run",
+                "sh -c 'true;HOME/bin/run'",
+                "true --settings=HOME/bin/run",
+                "SAFE/wrapped",
+            )
+        ),
+        (
+            "generic_application",
+            {"command_line": "true", "user": "root", "environment": ["PATH=/usr/bin:HOME"]},
+            ["command_line"],
+        ),
+        (
+            "generic_application",
+            {"command_line": "python3 -m main", "user": "root", "working_folder": "HOME"},
+            ["working_folder"],
+        ),
         (
             "generic_application",
             {"command_line": "sh run", "user": "root", "working_folder": "HOME/bin"},
@@ -113,13 +133,16 @@ def test_change_warns_about_the_paths_that_root_would_use(
     home: Path, kind: str, given: dict[str, str | list[str]], unsafe: list[str]
 ) -> None:
     def placed(value: str | list[str]) -> PropertyValue:
-        return value.replace("HOME", str(home)) if isinstance(value, str) else [str(placed(one)) for one in value]
+        if isinstance(value, list):
+            return [str(placed(one)) for one in value]
+        return value.replace("HOME", str(home)).replace("SAFE", str(home.parent / "safe"))
 
+    (home.parent / "safe/wrapped").write_text(f"#!/usr/bin/env {home}/bin/run\n")
     manifest = find_manifest(kind)
     values = complete_properties(manifest, {name: placed(value) for name, value in given.items()})
     assert [check.property for check in path_checks(manifest.properties, values) if not check.passed] == unsafe
-    is_refused_at_start = bool(unsafe) and kind != "file_system"
-    assert (InstalledTypes().objection(kind, "name", values) is not None) == is_refused_at_start
+    apply_warns = bool(set(unsafe) - {"mount_point", "working_folder"})
+    assert (InstalledTypes().objection(kind, "name", values) is not None) == apply_warns
 
 
 @pytest.mark.root

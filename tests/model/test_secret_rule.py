@@ -26,6 +26,8 @@ def test_names_of_secrets_are_told_from_names_of_their_files() -> None:
     [
         ("vers=3,username=a,password=hush,ro", [("password", "hush")]),
         ("serve --db-password='two words'", [("db-password", "two words")]),
+        ("username=files%hush,ro", [("the password in username", "hush")]),
+        ("user=%i https://example.org/?user=anna%40example.org", []),
         ("DSN=password=hush", [("password", "hush")]),
         ("DB=postgres://app:p@ss@db:5432/x", [(IN_URL, "p@ss")]),
         ("https://example.org:8443/a@b?token=hush&x=1", [("token", "hush")]),

@@ -18,6 +18,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, require_root
 
 from quorate.adapters import file_systems
+from quorate.adapters.hidden_holders import suspects
 from quorate.files.mounts import mount_of, mounts_of_device
 from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
@@ -396,3 +397,64 @@ def test_process_that_ends_a_file_system_ends_after_an_unexpected_error() -> Non
     os.close(handle)
     assert result is not None
     assert result.si_status == 1
+
+
+@contextlib.contextmanager
+def waiting(*words: str) -> Iterator[subprocess.Popen[bytes]]:
+    """Run a program that prints a line when it is ready, and then waits for its input."""
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd="/") as program:
+        assert program.stdout is not None
+        assert program.stdout.readline() == b"\n"
+        yield program
+
+
+AS_NOBODY = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups")
+STUBBORN = ("sh", "-c", "trap '' TERM; echo; read line")
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_user_who_keeps_a_copy_of_the_mount_in_a_namespace_does_not_prevent_the_stop(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as without_copy:
+        bring_online(service, opened(disk, tmp_path / "data", grace_ms=100))
+        with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as with_copy:
+            service.send(Offline("r", 1))
+            service.state(ReportedState.OFFLINE)
+            assert with_copy.wait(30) == -signal.SIGKILL
+        assert file_systems.is_released(disk[0])
+        assert without_copy.poll() is None
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_sentinel_ends_the_copy_of_a_user_and_only_names_that_of_root(disk: tuple[str, str], tmp_path: Path) -> None:
+    device, number = disk[0], file_systems.device_number(disk[0])
+    mount("--mkdir", device, tmp_path / "data")
+    with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as user, waiting("unshare", "-m", *STUBBORN) as root:
+        unmount_all(mounts_of_device(device, number))
+        handle = file_systems.end_file_system(device, number)
+        ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
+        os.close(handle)
+        assert ending is not None
+        assert (ending.si_status, user.wait(10), root.poll()) == (1, -signal.SIGKILL, None)
+        assert f"sh (process {root.pid} of user root) has it in another mount namespace" in suspects(device, number)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_process_that_hides_a_file_in_a_socket_is_named_and_the_disk_stays(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    hide = (
+        "import os, socket, sys; ends = socket.socketpair(); folder = os.open(sys.argv[1], os.O_RDONLY); "
+        f"socket.send_fds(ends[0], [b'x'], [folder]); os.close(folder); os.setuid({NOBODY}); print(flush=True); input()"
+    )
+    bring_online(service, opened(disk, tmp_path / "data", grace_ms=100))
+    with waiting(sys.executable, "-c", hide, str(tmp_path / "data")) as program:
+        service.send(Offline("r", 1))
+        named = f"(process {program.pid} of user nobody) may have one of its files in a socket"
+        service.until(lambda report: isinstance(report, State) and named in report.detail)
+        assert not file_systems.is_released(disk[0])
+        program.kill()
+    service.send(Offline("r", 1))
+    service.state(ReportedState.OFFLINE)
+    assert file_systems.is_released(disk[0])

@@ -23,11 +23,11 @@ import os
 import signal
 import struct
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
+from quorate.adapters.hidden_holders import processes, signal_namespaces_of_users
 from quorate.files.mounts import (
     Mount,
     all_mounts,
@@ -192,12 +192,8 @@ def flush_device(device: str, number: int) -> None:
 
 def holders(mount: Mount) -> list[Holder]:
     """Return the processes that use exactly this mount."""
-    found = (process for process in _processes() if _uses(process, mount.number))
+    found = (process for process in processes() if _uses(process, mount.number))
     return [Holder(int(process.name), _program(process), mount.number) for process in found]
-
-
-def _processes() -> Iterator[Path]:
-    return (entry for entry in Path("/proc").iterdir() if entry.name.isdigit())
 
 
 def _program(process: Path) -> str:
@@ -282,6 +278,8 @@ def end_network_file_system(source: str) -> int:
             with contextlib.suppress(OSError):
                 os.closerange(0, os.sysconf("SC_OPEN_MAX"))
                 _kill_and_unmount(mounts_of_source(source), force=True)  # the server may not answer
+                if not mounts_of_source(source):
+                    signal_namespaces_of_users(source, 0, signal.SIGKILL)
             time.sleep(RETRY_PAUSE_S)
         finally:
             os._exit(1)
@@ -331,6 +329,8 @@ def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
                 _proof_path(number).touch()
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)
+            if not mounts_of_device(device, number):  # only copies are left, which this process cannot shut down
+                signal_namespaces_of_users(device, number, signal.SIGKILL)
         time.sleep(RETRY_PAUSE_S)
     finally:  # after any other error too: otherwise, this process would go on as a second sentinel
         os._exit(1)

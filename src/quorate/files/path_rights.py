@@ -15,7 +15,7 @@ import contextlib
 import errno
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +26,7 @@ INTERPRETER: Final = re.compile(r"(ba|da|k|z)?sh|(python|pypy|perl|php|ruby|lua|
 RUN_REMEDY: Final = "let only root change it, or run the program as another user"
 FIRST_LINE_BYTES: Final = 256
 """The kernel reads no more of the first line of a script."""
+_BETWEEN_PATHS: Final = re.compile(r"""[\s=:,;&|<>()"'`]+""")
 
 
 def link_problem(path: str) -> str:
@@ -56,13 +57,36 @@ def command_problem(arguments: Sequence[str], working_folder: str = "/") -> str:
     return next(filter(None, map(change_problem, _code_of(arguments, Path(working_folder)))), "")
 
 
-def _code_of(arguments: Sequence[str], folder: Path) -> Iterator[str]:
-    program = folder / arguments[0]
-    yield str(program)
+def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_folder: str = "/") -> str:
+    """Return who else can change an existing file or folder that a command names. This is only a reason to warn.
+
+    Wrappers such as `env` and `nice` have their own syntax, so every word counts: in the arguments, in the first line
+    of the program, and in the values of `environment` (each NAME=value). The program may only write to such a file.
+    """
+    folder = Path(working_folder)
+    texts = (*arguments[1:], *_first_line(folder / arguments[0]), *(one.partition("=")[2] for one in environment))
+    for word in (word for text in texts for word in (text, *_BETWEEN_PATHS.split(text))):
+        path = str(folder / word)
+        # Unlike those of `Path`, these functions raise no error for a word that is too long for a name.
+        is_named = os.path.isfile(path) or ("/" in word and os.path.isdir(path))  # noqa: PTH112, PTH113
+        if is_named and (problem := change_problem(path)):
+            return problem
+    return ""
+
+
+def _first_line(program: Path) -> list[str]:
+    """Return the interpreter of a script and its arguments. Return nothing for other files."""
     with contextlib.suppress(OSError):
         line = os.fsdecode(read_start(str(program), FIRST_LINE_BYTES).partition(b"\n")[0])
         if line.startswith("#!"):
-            yield from (str(folder / word) for word in line[2:].split()[:1])
+            return line[2:].split()
+    return []
+
+
+def _code_of(arguments: Sequence[str], folder: Path) -> Iterator[str]:
+    program = folder / arguments[0]
+    yield str(program)
+    yield from (str(folder / word) for word in _first_line(program)[:1])
     if INTERPRETER.fullmatch(program.name):
         script = next((word for word in arguments[1:] if not word.startswith("-")), "")
         # Commands have blanks. A file that is missing now can be there when the interpreter opens it.

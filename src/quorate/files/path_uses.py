@@ -12,8 +12,15 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, assert_never
 
 from quorate.files.mounts import is_network_source
-from quorate.files.path_rights import RUN_REMEDY, change_problem, command_problem, link_problem, replace_problem
-from quorate.model.resources.node_check import NodeCheck
+from quorate.files.path_rights import (
+    RUN_REMEDY,
+    change_problem,
+    command_problem,
+    link_problem,
+    named_file_problem,
+    replace_problem,
+)
+from quorate.model.resources.node_check import PATH_SAFE, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -22,7 +29,7 @@ CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES
 """The uses that the resource host checks before it calls a type. The others are checked by the code that opens the path
 or starts the program."""
 REFUSED: Final = CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
-"""The uses for which a failed check means that the path is not used."""
+"""The uses for which a failed check means that the path is not used, or that root may run the code of a user."""
 CHANGE_LIMIT_S: Final = 2.0
 """Seconds for which a change of the configuration waits for a disk."""
 REMEDY: Final = "let only root change it, or use another path"
@@ -34,7 +41,7 @@ def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, 
         paths = _paths(definition, values)
         if paths and (problems := _problems(definition, paths, values)) is not None:
             reason, words = next(filter(None, problems), ""), f"root can safely use {', '.join(paths)}"
-            yield NodeCheck(code="path_safe", words=words, passed=not reason, reason=reason, property=definition.name)
+            yield NodeCheck(code=PATH_SAFE, words=words, passed=not reason, reason=reason, property=definition.name)
 
 
 async def path_refusal(
@@ -65,18 +72,25 @@ def _problems(
             return None
         case PathUse.PROGRAM:
             is_command = definition.form is PropertyForm.COMMAND_LINE
-            folder = str(values.get("working_folder") or "/")
-            commands = (shlex.split(text) if is_command else [text] for text in paths)
-            found = (command_problem((shutil.which(name) or name, *rest), folder) for name, *rest in commands)
-            return (one and f"{one}; {RUN_REMEDY}" for one in found)
-        case PathUse.ROOT_OBEYS:
+            return (_program_problem(shlex.split(text) if is_command else [text], values) for text in paths)
+        case PathUse.ROOT_OBEYS | PathUse.USER_ONLY:
             return (one and f"{one}; {REMEDY}" for one in map(change_problem, paths))
-        case PathUse.ROOT_PASSES_ON | PathUse.ROOT_MOUNTS_ON | PathUse.USER_ONLY:
+        case PathUse.ROOT_PASSES_ON | PathUse.ROOT_MOUNTS_ON:
             return (one and f"{one}; {REMEDY}" for one in map(replace_problem, paths))
         case PathUse.ROOT_OPENS:
             return map(link_problem, paths)
         case _ as unreachable:
             assert_never(unreachable)
+
+
+def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) -> str:
+    """Return why root will not start a command. Otherwise, return why it may run the code of another user."""
+    folder, environment = str(values.get("working_folder") or "/"), values.get("environment")
+    arguments = (shutil.which(command[0]) or command[0], *command[1:])
+    if problem := command_problem(arguments, folder):
+        return f"{problem}, so root will not start the program; {RUN_REMEDY}"
+    problem = named_file_problem(arguments, map(str, environment) if isinstance(environment, list) else (), folder)
+    return problem and f"{problem}, and can become root if the program takes code or settings from there; {RUN_REMEDY}"
 
 
 def _paths(definition: PropertyDefinition, values: Mapping[str, PropertyValue]) -> list[str]:

@@ -17,6 +17,8 @@ _ABOUT_A_SECRET: Final = re.compile(r"(file|path|dir|folder|script|command|ssl_k
 """The ends of names whose values say where a secret is, or how it is used."""
 _ASSIGNMENT: Final = re.compile(r"""(?<![\w-])([\w-]{1,80})=(?=("[^"]{1,999}"|'[^']{1,999}'|[^\s,;&"']{1,999}))""")
 _URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*:([^\s/]{1,999})@")
+_AFTER_USER: Final = re.compile(r"[^%]+%(?!20|40|5[Cc])(.+)")
+"""CIFS accepts `username=NAME%PASSWORD`. The exceptions are the blank, @ and \\ of a name in a URL."""
 _URL_REST: Final = re.compile(r"https?://[^\s/]+/(\S{8,})")
 _SWITCHES: Final = frozenset({"true", "false", "yes", "no", "on", "off", "none", "0", "1"})
 IN_URL: Final = "the password in a URL"
@@ -37,6 +39,8 @@ def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
         name, value = found[1].lstrip("-"), found[2].strip("\"'")
         if is_secret_name(name) and not value.startswith(("/", "$")) and value.lower() not in _SWITCHES:
             yield name, value
+        elif name in {"user", "username"} and (password := _AFTER_USER.fullmatch(value)):
+            yield f"the password in {name}", password[1]
     for found in _URL_PASSWORD.finditer(text):
         yield IN_URL, found[1]
 

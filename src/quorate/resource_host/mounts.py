@@ -23,7 +23,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters import disk_ids, file_systems
+from quorate.adapters import disk_ids, file_systems, hidden_holders
 from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
 from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_inner_mounts
@@ -49,6 +49,8 @@ KILL_LIMIT_S: Final = 2.0
 """Seconds in which killed processes must have ended, before the file system is shut down although they use it."""
 RELEASE_LIMIT_S: Final = 5.0
 """Seconds in which the device must be free after the last unmount."""
+MOST_NAMED: Final = 3
+"""At most so many processes are named in the reason of a failed stop."""
 
 
 class HostedMounts(Mounts):
@@ -166,7 +168,7 @@ class HostedMounts(Mounts):
         else:
             if not await self._unmount(path):
                 await self._shut_down(path, write_everything=True)
-        await self._wait_until_released(path)
+        await self._wait_until_released(path, grace_s=grace_ms / 1000)
 
     @override
     async def cut(self, device: str) -> None:
@@ -236,16 +238,26 @@ class HostedMounts(Mounts):
                 if mount.type in file_systems.CAN_BE_SHUT_DOWN:
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
 
-    async def _wait_until_released(self, path: str, *, by_force: bool = False) -> None:
-        """Unmount until nothing uses the device. With `by_force`, do not wait for a file server."""
-        deadline_s = asyncio.get_running_loop().time() + RELEASE_LIMIT_S
+    async def _wait_until_released(self, path: str, *, grace_s: float = 0.0, by_force: bool = False) -> None:
+        """Unmount until nothing uses the device. With `by_force`, do not wait for a file server.
+
+        Processes of ordinary users that keep a copy of the mount get SIGTERM, and are killed after `grace_s`.
+        """
+        now_s, holding = asyncio.get_running_loop().time, self._held[path]
+        number = holding.number if isinstance(holding, FileSystemHolding) else 0
+        deadline_s, kill_at_s = now_s() + RELEASE_LIMIT_S, None
         try:
             while not await in_thread(file_systems.is_released, path):
                 # A killed process keeps a mount for a moment, or until the first attempt ends its wait for the server.
                 await in_thread(unmount_all, self._mounts(path), force=by_force)
-                if asyncio.get_running_loop().time() >= deadline_s:
-                    places = ", ".join(str(mount.point) for mount in with_inner_mounts(self._mounts(path)))
-                    raise MountFailed(f"{path} is still in use: {places or 'another mount namespace'}")
+                if not self._mounts(path) and (kill_at_s is None or now_s() >= kill_at_s):
+                    chosen = signal.SIGTERM if kill_at_s is None else signal.SIGKILL
+                    named = await in_thread(hidden_holders.signal_namespaces_of_users, path, number, chosen)
+                    if named and kill_at_s is None:
+                        self._log(f"these processes keep a copy of the mount, and are ended: {', '.join(named)}")
+                        kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s
+                if now_s() >= deadline_s:
+                    raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
                 await asyncio.sleep(CHECK_INTERVAL_S)
         except OSError as problem:
             raise MountFailed(f"{path} cannot be opened: {problem}") from problem
@@ -289,6 +301,15 @@ def _holding(path: str) -> FileSystemHolding | NetworkFileSystemHolding:
     if is_network_source(path):
         return NetworkFileSystemHolding(path)
     return FileSystemHolding(path, file_systems.device_number(path))
+
+
+def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
+    """Return who keeps a file system in use, and what helps."""
+    if found := hidden_holders.suspects(path, number):
+        more = f", and {len(found) - MOST_NAMED} more" if found[MOST_NAMED:] else ""
+        return f"{path} is still in use: {', '.join(found[:MOST_NAMED])}{more}; end each such process on this node"
+    places = ", ".join(str(mount.point) for mount in with_inner_mounts(mounts)) or "not by a mount of this node"
+    return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 
 
 def _holders(mounts: list[Mount]) -> list[file_systems.Holder]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -60,6 +61,25 @@ def test_command_refuses_an_etcd_that_damages_data(
     assert "etcd 3.5.1 can damage data" in done.stderr
     assert "install etcd 3.4.21 or later" in done.stderr
     assert files_below(root) == before
+
+
+@pytest.mark.root
+def test_no_user_can_change_the_files_of_a_node_or_its_etcd(tmp_path: Path) -> None:
+    root, program = tmp_path / "machine", etcd_of("3.5.16", tmp_path)
+
+    def run(command: str) -> subprocess.CompletedProcess[str]:
+        words = (*QUORATE, *command.split(), *COMMANDS[command])
+        environment = {**os.environ, ROOT_ENVIRONMENT: str(root), "QUORATE_ETCD": str(program)}
+        return subprocess.run(words, env=environment, umask=0, check=False, capture_output=True, text=True, timeout=20)
+
+    assert run("cluster create").returncode == 0
+    assert [path for path in (root, *root.rglob("*")) if path.stat().st_mode & 0o022] == []
+    program.write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")
+    shutil.chown(program, "nobody")
+    assert f"root must not use {program}, because user nobody can change" in run("node run").stderr
+    FilePaths(root).settings.parent.chmod(0o777)
+    assert "node.toml, because every user can change the folder" in run("node run").stderr
+    assert not (tmp_path / "ran").exists()
 
 
 def test_release_check_uses_the_etcd_binary_that_node_toml_names(

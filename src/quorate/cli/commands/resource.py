@@ -148,6 +148,7 @@ def _node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, 
     """
     from quorate.client.errors import NotNow, OutcomeUnknown
     from quorate.model.problems import Refused, warning
+    from quorate.model.resources.node_check import PATH_SAFE
     from quorate.schema.can_run import CanRunAnswer
 
     try:
@@ -155,7 +156,9 @@ def _node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, 
     except (Refused, NotNow, OutcomeUnknown):
         return ()
     found = [
-        warning(
+        warning("path_unsafe_on_nodes", where=f"properties.{one.property}", finding=one.what)
+        if one.code == PATH_SAFE
+        else warning(
             "node_check_failed",
             where="type" if one.property == "type" else f"properties.{one.property}",
             finding=one.what,
@@ -252,8 +255,13 @@ def set_properties(
         question = CanRunRequest(
             type=present.type, name=present.name, properties=present.properties | given, possible_owners=asked
         )
-        # The other values can be in use by the resource itself, as its address is.
-        found = tuple(one for one in _node_warnings(session, question) if one.where in places or not one.where)
+        # The other values can be in use by the resource itself, as its address is. But a path can become unsafe through
+        # another value, such as `user`.
+        found = tuple(
+            one
+            for one in _node_warnings(session, question)
+            if one.where in places or not one.where or one.code == "path_unsafe_on_nodes"
+        )
     changed = session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent)
     session.finish(_with_findings(changed, found), "changed")
 

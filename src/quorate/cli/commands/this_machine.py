@@ -136,6 +136,7 @@ def _check_installation(root: Path) -> None:
     If the sentinel ran, it could only start such a service again and again.
     """
     from quorate.adapters.process.first_process import PERL
+    from quorate.files.path_rights import change_problem
     from quorate.model.problems import Refused, error
     from quorate.node.config.identity import load_identity, load_replica
     from quorate.node.config.integrity import check_files
@@ -148,6 +149,10 @@ def _check_installation(root: Path) -> None:
     identity = load_identity(file_paths)
     if identity is None:
         return
+    files = (str(file.absolute()) for file in (file_paths.settings, file_paths.identity))
+    unsafe = {file: reason for file in files if (reason := change_problem(file))}
+    if unsafe:  # before anything is done that these files say
+        raise Refused([error("node_file_unsafe", where=file, file=file, reason=why) for file, why in unsafe.items()])
     problems = check_files(file_paths, identity, load_replica(file_paths, identity))
     store = unusable_etcd(etcd)
     problems += (store,) if store is not None else ()

@@ -20,7 +20,7 @@ from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
-from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import PATH_SAFE, NodeAnswer, NodeCheck, NodeQuestion
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties
 from quorate.model.shown_text import listed
@@ -103,6 +103,9 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
     passed = tuple(node for node in results if node not in failed)
     if first.is_shared:
         what = next(iter(failed.values()), "") or first.words
+    elif failed and first.code == PATH_SAFE:
+        nodes = listed(list(failed)) if len(failed) <= MOST_NAMED else f"{len(failed)} nodes"
+        what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
     else:
         what = f"{first.words} {_places(passed, failed, asked)}"
     return CheckView(

@@ -270,10 +270,11 @@ def _explain_failed_stops(
             sentence = (
                 f"resource {resource.name} does not stop, so the group cannot move or start again: {state.detail}"
             )
-            steps = (
+            steps: tuple[str, ...] = (
                 f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds",
-                f"or kill its processes: quorate resource set {resource.name!r} --stop-failure-action end",
             )
+            if resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
+                steps += (f"or kill its processes: quorate resource set {resource.name!r} --stop-failure-action end",)
             sentences.append(sentence)
             remedies += steps
             resource_steps[sentence] = steps

@@ -32,6 +32,12 @@ PROBLEMS: Final[Messages] = {
         cause="The file is missing, is not executable, or is for another type of processor.",
         remedy="install the package etcd-server, or correct the path (QUORATE_ETCD, or etcd in node.toml)",
     ),
+    "node_file_unsafe": Message(
+        "root must not use {file}, because {reason}",
+        cause="Whoever can change etcd, the settings or the state of a node can become root on every node.",
+        remedy="check that nobody has changed the file. Then let only root change it and the folders above it: chown "
+        "root: PATH; chmod go-w PATH",
+    ),
     "etcd_release_refused": Message(
         "this etcd must not be used: {reason}",
         cause="Some releases of etcd can lose or damage data, and newer ones have not been tested with Quorate.",

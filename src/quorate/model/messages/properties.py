@@ -186,7 +186,7 @@ PROBLEMS: Final[Messages] = {
         remedy="remove the unknown properties",
     ),
     "type_misses_something": Message(
-        "{type} cannot run with these properties on this node: {reason}",
+        "{type} has a problem with these properties on this node: {reason}",
         cause="The properties were checked on the node that got the request. A program or a file is missing there, or "
         "an ordinary user can change a path that root uses. Other nodes may differ, so the properties are accepted.",
         remedy="correct the properties, or correct every node that should run the resource",

@@ -162,6 +162,12 @@ PROBLEMS: Final[Messages] = {
         "may differ, so the setting is accepted.",
         remedy="correct the path or its folders on every node (docs/reference/paths.md)",
     ),
+    "path_unsafe_on_nodes": Message(
+        "{finding:RESULT}",
+        cause="An ordinary user can change a file or folder that root uses for the resource, and could become root. "
+        "The command is carried out anyway, because you can correct the folders before the resource starts.",
+        remedy="to see who can change each folder, run on such a node: namei -l PATH (docs/reference/paths.md)",
+    ),
     "path_use_missing": Message(
         "property {property} is a path, but has no path_use",
         cause="The manifest of a resource type must say who uses each path, and how. Otherwise an ordinary user of a "

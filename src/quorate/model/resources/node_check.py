@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
+
+PATH_SAFE: Final = "path_safe"
+"""The code of the check that no ordinary user can change a path that root uses."""
 
 
 class NodeCheck(Value, frozen=True, kw_only=True):

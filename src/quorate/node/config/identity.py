@@ -46,7 +46,7 @@ class Replica(Value, frozen=True, kw_only=True):
 
 def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     """Replace the content of a file. After a crash, the file has either the old or the new content, never a mixture."""
-    path.parent.mkdir(parents=True, exist_ok=True)
+    path.parent.mkdir(0o755, parents=True, exist_ok=True)
     temporary = path.with_name(path.name + ".new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     try:

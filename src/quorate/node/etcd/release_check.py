@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import os
 import re
+from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, EtcdMissing, find_binary
+from quorate.files.path_rights import command_problem
 from quorate.model.problems import Problem, error
 from quorate.runtime.child_programs import ChildProgram
 
@@ -40,10 +42,15 @@ def missing_etcd(named: str) -> Problem | None:
 
 
 def refused_release(named: str) -> Problem | None:
-    """Return a problem if the release of this machine's etcd is refused. Return None if etcd is missing."""
+    """Return a problem if this machine's etcd is refused, for its release or because another user can change it.
+
+    Return None if etcd is missing.
+    """
     if missing_etcd(named) is not None:
         return None
     binary = named or str(find_binary(os.environ))
+    if reason := command_problem((binary,), str(Path.cwd())):
+        return error("node_file_unsafe", where=binary, file=binary, reason=reason)
     try:
         ended = ChildProgram((binary, "--version"), limit_s=ANSWER_LIMIT_S).run_blocking()
     except OSError:
@@ -55,7 +62,7 @@ def refused_release(named: str) -> Problem | None:
 
 
 def unusable_etcd(named: str) -> Problem | None:
-    """Return a problem if this machine's etcd is missing, or if its release is refused."""
+    """Return a problem if this machine's etcd is missing, or is refused."""
     return missing_etcd(named) or refused_release(named)
 
 

@@ -112,7 +112,8 @@ def _software(file_paths: FilePaths) -> tuple[str, tuple[Problem, ...]]:
         return "", refused.problems
     problems = [] if os.access(PERL, os.X_OK) else [error("perl_missing", where=PERL, file=PERL)]
     unusable = unusable_etcd(settings.etcd)
-    return _etcd_release(settings), (*problems, *([unusable] if unusable is not None else []))
+    may_run = unusable is None or unusable.code != "node_file_unsafe"
+    return _etcd_release(settings) if may_run else "", (*problems, *([unusable] if unusable is not None else []))
 
 
 def _etcd_release(settings: Settings) -> str:
