@@ -75,6 +75,16 @@ def test_embedded_failure_can_recover_and_a_lock_ends_when_the_resource_stops(ho
 
 
 @pytest.mark.root
+def test_type_hears_of_a_deletion_although_its_host_is_ended_at_once(host: HostUnderTest, tmp_path: Path) -> None:
+    service, heard = host.connect(), tmp_path / "heard"
+    bring_online(service, msgspec.structs.replace(open_misbehaving("HearsEverything"), properties={"file": str(heard)}))
+    service.send(Close("r", deleted=True))
+    host.process.terminate()
+    assert host.wait() == 0
+    assert heard.read_text() == "HearsEverything: deleted\n"
+
+
+@pytest.mark.root
 @pytest.mark.conformance("RS-08", "RS-11", "RS-12", "DP-18")
 def test_type_is_notified_of_a_new_name_group_or_dependency_and_of_its_deletion(host: HostUnderTest) -> None:
     service = host.connect()

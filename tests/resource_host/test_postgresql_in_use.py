@@ -167,7 +167,7 @@ async def test_alter_system_cannot_end_the_replication(replicas: Replicas) -> No
     await second.seal()
     await ask(1, "CREATE TABLE alone AS SELECT 'arrived'")
     assert await first.followers() == {}
-    assert await ask(1, "SHOW synchronous_standby_names; SHOW work_mem") == 'ANY 1 ("n2")\n31MB\n'
+    assert await ask(1, "SHOW synchronous_standby_names; SHOW work_mem") == 'ANY 1 ("quorate:n2")\n31MB\n'
     assert "ALTER SYSTEM" in lines_of(first)
     assert "sync" not in (replicas.folder / "n1/postgresql.auto.conf").read_text()
     await second.stand_by(at(1))

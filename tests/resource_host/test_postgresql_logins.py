@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import hashlib
 import shutil
 import ssl
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost
-from real_nodes.postgresql_attacks import ASK_FOR_PASSWORD, WELCOME, false_primary, wire
+from real_nodes.postgresql_attacks import ASK_FOR_PASSWORD, WELCOME, false_primary, false_standby, wire
 from real_nodes.postgresql_replicas import (
     KEY,
     LIMIT_S,
@@ -44,6 +45,7 @@ pytestmark = pytest.mark.root
 NEW_KEY = bytes(range(32, 64))
 ROLE = "user=quorate_replication"
 CHECK = "SELECT rolpassword FROM pg_authid WHERE rolname = 'quorate_replication'"
+COUNTED = "SHOW synchronous_standby_names"
 STREAMS = "SELECT application_name, issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) ORDER BY 1"
 
 
@@ -166,6 +168,68 @@ async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Rep
     await check_false_primaries(replicas, signed(replicas.folder / "false", pki.make_authority("other"), "server"))
 
 
+async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    await replicas.start(2)
+    await ask(1, "CREATE USER backup REPLICATION")
+    sessions = "SELECT application_name, sync_priority FROM pg_stat_replication WHERE usename = 'backup'"
+
+    async def follows() -> bool:
+        return "n2" in await first.followers()
+
+    async with asyncio.timeout(LIMIT_S), false_standby(1, "backup", "n2"):
+        assert await ask(1, sessions) == "n2|0\n", "a tool that is named after a node does not count"
+        await watch(replicas, 1, 2, follows)
+        assert (await ask(1, sessions), first.problem()) == ("n2|0\n", ""), "and it is not disturbed"
+    async with asyncio.timeout(LIMIT_S), false_standby(1, "backup", "quorate:n2"):
+        assert not await follows()
+        assert "quorate:n2" not in await ask(1, sessions)
+    assert not await follows(), "PostgreSQL remembers the false place, so its commits do not wait"
+    assert "the user backup at 127.0.0.1 has posed as a replica" in first.problem()
+
+    await first.acknowledge_by((), 0)  # the cluster records that the primary is alone
+    await first.offline()
+    await replicas.promote(1, 1)
+    await watch(replicas, 1, 2, follows)
+    await first.acknowledge_by(("n2",), 1)  # this sees a commit wait
+    assert first.problem() == ""
+
+    await second.offline()
+    await second.close()
+    assert not (RUN_FOLDER / second.context.resource_id).exists(), "only the owner hears of a deletion"
+
+
+async def test_replica_has_the_name_of_its_node_for_a_primary_from_before_release_3(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    await first.create()
+    await replicas.promote(1, 1)
+    await ask(1, "ALTER ROLE quorate_replication SET quorate.name_prefix = ''")
+    await second.rebuild(at(1))
+    assert (await ask(1, STREAMS)).startswith("n2|")
+    assert await first.followers() == {}, "this primary would not count it for commits"
+    await ask(1, "ALTER ROLE quorate_replication RESET ALL")
+    await second.stand_by(at(1))
+
+    async def follows() -> bool:
+        return "n2" in await first.followers()
+
+    await watch(replicas, 1, 2, follows)
+
+
+async def test_clients_that_never_log_in_do_not_delay_a_stop(replicas: Replicas) -> None:
+    limits = ("max_connections=5", "max_wal_senders=2", "max_worker_processes=0", "autovacuum_max_workers=1")
+    change(replicas[1], settings=["shared_buffers=16MB", *limits], stop_limit_ms=15_000)
+    await replicas[1].create()
+    await replicas.promote(1, 1)
+    with contextlib.ExitStack() as clients:
+        for _ in range(30):  # PostgreSQL has room for 18
+            clients.callback((await asyncio.open_connection("127.0.0.1", PORT))[1].close)
+        assert "too many clients" in await refusal("user=postgres sslmode=disable")
+        await replicas[1].offline()
+    assert "did not stop in time" not in lines_of(replicas[1])
+    assert await replicas[1].position() is not None, "it has ended cleanly"
+
+
 async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_stay_safe(replicas: Replicas) -> None:
     first, second, folder, site = replicas[1], replicas[2], replicas.folder, pki.make_authority("site")
     server, authority = signed(folder / "server", site, "server", "postgres"), give(folder / "site", site.certificate)
@@ -235,11 +299,14 @@ async def test_replicas_change_from_the_former_password_without_a_lost_commit(
     await watch(replicas, 1, 2, is_told)
     await writers.more()
     assert await refusal(old_node) == ""
+    assert await ask(1, COUNTED) == 'ANY 1 ("quorate:n2", "n2")\n', "an old node has no other name"
     session.close()
     await watch(replicas, 1, 2, is_over)
     await writers.more()
     assert await refusal(old_node)
     assert (first.problem(), await ask(1, CHECK)) == ("", "\n")
+    await first.followers()
+    assert await ask(1, COUNTED) == 'ANY 1 ("quorate:n2")\n'
 
     await first.terminate()
     await writers.stop()

@@ -69,6 +69,9 @@ from quorate.wire.lease_page import LeaseReader
 HELPER_SLACK_S: Final = 0.01
 """Seconds that the process helper waits longer than the resource host itself before it kills all programs."""
 
+CLOSE_LIMIT_S: Final = 5.0
+"""Seconds that a host which ends waits for the resources that are being closed."""
+
 IMPORT_LIMIT_S: Final = 30.0
 """The shortest time limit for the import of a resource type, which takes long on a busy machine."""
 
@@ -139,6 +142,8 @@ class Runner:
             for instance in list(self._instances.values()):
                 await instance.offline_event.wait()
                 await instance.end_standby()
+            if self._tasks:  # the service ends the host of a deleted resource at once, while its type still cleans up
+                await asyncio.wait(self._tasks, timeout=CLOSE_LIMIT_S)
         finally:
             self._launcher.close()
             self._watchdog_thread.stop()

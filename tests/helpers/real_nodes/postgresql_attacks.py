@@ -1,4 +1,4 @@
-"""Strangers around a PostgreSQL database: one who listens on the wire, and one who has taken the port of a primary."""
+"""Strangers around a PostgreSQL database: on the wire, at the port of a primary, and in the place of a replica."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import ssl
 import struct
 from collections.abc import AsyncIterator, Awaitable, Callable
 
-from real_nodes.postgresql_replicas import PORT
+from real_nodes.postgresql_replicas import PORT, ask
 
 from quorate.resources.postgresql.main_process import SSL_REQUEST
 
@@ -75,3 +75,36 @@ async def false_primary(node: int, tls: ssl.SSLContext | None, answer: bytes) ->
 
     async with _listening(node, serve):
         yield got
+
+
+@contextlib.asynccontextmanager
+async def false_standby(node: int, user: str, name: str) -> AsyncIterator[None]:
+    """Log in as a client does, ask for the log under this name, and confirm a place far beyond its end."""
+    reader, writer = await asyncio.open_connection(f"127.0.0.{node}", PORT)
+
+    def send(kind: bytes, body: bytes) -> None:
+        writer.write(kind + struct.pack("!i", len(body) + 4) + body)
+
+    async def wait_for(wanted: bytes) -> None:
+        kind = b""
+        while kind != wanted:
+            kind, length = struct.unpack("!ci", await reader.readexactly(5))
+            body = await reader.readexactly(length - 4)
+            assert kind != b"E", body
+
+    with contextlib.closing(writer):
+        words = ("user", user, "database", "postgres", "replication", "database", "application_name", name, "", "")
+        send(b"", struct.pack("!hh", 3, 0) + "\0".join(words).encode())
+        await wait_for(b"Z")
+        send(b"Q", f"START_REPLICATION PHYSICAL {await ask(node, 'SELECT pg_current_wal_flush_lsn()')}\0".encode())
+        await wait_for(b"W")
+        send(b"d", b"r" + struct.pack("!qqqq?", *[1 << 40] * 3, 0, False))
+        while not await ask(
+            node,
+            "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND flush_lsn = '100/0'"
+            f" AND application_name = '{name}'",
+        ):
+            pass
+        send(b"d", b"r" + struct.pack("!qqqq?", *[1 << 40] * 3, 0, True))  # only now it can count
+        await wait_for(b"d")
+        yield

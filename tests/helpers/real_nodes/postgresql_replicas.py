@@ -73,7 +73,7 @@ class Replicas:
     async def close(self) -> None:
         for replica in self._nodes.values():
             await replica.offline()  # a server that is killed leaves shared memory, which its next start removes
-            await replica.deleted()
+            await replica.close()
         self._end.close()
 
     async def promote(self, node: int, generation: int, *members: int) -> None:

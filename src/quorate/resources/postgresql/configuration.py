@@ -19,6 +19,13 @@ ROLE: Final = "quorate_replication"
 """The user of the database with whose rights the replicas log in to the primary."""
 COPY_SESSION: Final = "quorate-copy"
 """The name of a program that copies the data. No node can have this name."""
+NAME_PREFIX: Final = "quorate:"
+"""The beginning of the name under which a replica receives changes. No node can have such a name.
+
+PostgreSQL counts a standby for commits by its name alone, and people like to name a backup tool after a node.
+"""
+_NAME_BYTES: Final = 63
+"""PostgreSQL cuts the name of a session after this length."""
 
 SOCKET_FOLDER: Final = "socket"
 """The only folder beside these files in which the user of the server can create files."""
@@ -57,14 +64,21 @@ class ReplicationSetting(LocalValue, kw_only=True):
     primary: Replica | None = None
     login: Login | None = None
     """How the replica logs in to `primary`."""
+    uses_prefix: bool = True
+    """False if `primary` runs with a release before 3, which counts a replica only under the name of its node."""
     admits_clients: bool = False
 
 
-def acknowledged_by(members: tuple[str, ...], copies: int) -> str:
-    """Return the value of `synchronous_standby_names` for this setting."""
+def standby_name(node: str) -> str:
+    """Return the name under which the replica of a node receives changes."""
+    return name if len(name := NAME_PREFIX + node) <= _NAME_BYTES else node
+
+
+def acknowledged_by(standbys: tuple[str, ...], copies: int) -> str:
+    """Return the value of `synchronous_standby_names` with which `copies` of these standbys must have each change."""
     if copies == 0:
         return ""
-    names = ", ".join('"{}"'.format(name.replace('"', '""')) for name in members)
+    names = ", ".join('"{}"'.format(name.replace('"', '""')) for name in standbys)
     return f"ANY {copies} ({names})"
 
 
@@ -81,6 +95,7 @@ def main_file(settings: Settings, folder: str) -> str:
         **settings.given,
         **FIXED,
         "quorate.properties": fingerprint(settings),
+        "quorate.name_prefix": NAME_PREFIX,
         "hba_file": f"{folder}/{ACCESS}",
         "ident_file": f"{folder}/{USER_NAMES}",
         "unix_socket_directories": f"{folder}/{SOCKET_FOLDER}",
@@ -100,7 +115,8 @@ def replication_file(setting: ReplicationSetting, settings: Settings, folder: st
 def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
     """Return the value of each setting in CHANGING."""
     primary, login = setting.primary, setting.login
-    source = _receiver_connection(primary, login, settings, folder, node) if primary and login else ""
+    name = standby_name(node) if setting.uses_prefix else node
+    source = _receiver_connection(primary, login, settings, folder, name) if primary and login else ""
     return str(setting.number), setting.acknowledged_by, source
 
 
@@ -136,9 +152,9 @@ def connection(primary: Replica, login: Login, settings: Settings, folder: str, 
     return _connection(_place(primary, settings, folder) | client_values(login, folder, CERTIFICATE) | own, SESSION)
 
 
-def _receiver_connection(primary: Replica, login: Login, settings: Settings, folder: str, node: str) -> str:
+def _receiver_connection(primary: Replica, login: Login, settings: Settings, folder: str, name: str) -> str:
     # The issuer only changes this text. The receiver then connects again, before its former certificate is refused.
-    own = {"application_name": node, "fallback_application_name": login.issuer}
+    own = {"application_name": name, "fallback_application_name": login.issuer}
     values = _place(primary, settings, folder) | client_values(login, folder, RECEIVER_CERTIFICATE) | own
     return _connection(values, RECEIVER_SESSION)
 

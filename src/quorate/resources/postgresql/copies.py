@@ -38,6 +38,8 @@ class Copies:
         self._folders = folders
         self._server = server
         self._logins = logins
+        self.knows_prefix = True
+        """False if the primary that has answered last counts a replica only under the name of its node."""
 
     async def ask(self, primary: Replica) -> PrimaryState | None:
         """Ask a primary what it has. Return None if it does not answer, or if it does not become primary soon."""
@@ -50,7 +52,9 @@ class Copies:
             )
             return None
         self.refusal = ""
-        return read_primary(rows)
+        if (state := read_primary(rows)) is not None:
+            self.knows_prefix = state.knows_prefix
+        return state
 
     async def has_other_properties(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary answers at the wanted port, and runs with other properties than this replica."""
@@ -100,6 +104,8 @@ class Copies:
             await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+        if await self.ask(primary) is None:  # the answer says under which name the copy must follow
+            raise ResourceFailed(self.refusal or f"{primary.node} does not answer as primary")
         assert self._logins.accepted is not None
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
         await self._folders.begin_copy(self._server.settings)

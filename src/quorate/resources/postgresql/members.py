@@ -8,7 +8,8 @@ from typing import Final
 
 from quorate.model.base import replace
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import acknowledged_by
+from quorate.resources.postgresql.configuration import NAME_PREFIX, acknowledged_by, standby_name
+from quorate.resources.postgresql.former_password import FormerPassword
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.sdk.replicated_type import MembersDoNotFollow
@@ -36,8 +37,10 @@ def without_backlog(applied: Mapping[str, int], members: Collection[str]) -> set
 class Members:
     """The replicas for which the commits of a primary wait. All functions raise QueryFailed and ResourceFailed."""
 
-    def __init__(self, context: Context, server: Server, setting: LoadedSetting) -> None:
-        self._context, self._server, self._setting = context, server, setting
+    def __init__(self, context: Context, server: Server, setting: LoadedSetting, former: FormerPassword) -> None:
+        self.problem = ""
+        """Says who has posed as a replica since the start of this primary. Empty if nobody was seen."""
+        self._context, self._server, self._setting, self._former = context, server, setting, former
         self._names: tuple[str, ...] = ()
         self._copies = 0
         self._unprotected_until = 0
@@ -46,15 +49,20 @@ class Members:
     async def admit_clients(self, names: tuple[str, ...], copies: int, end: int) -> None:
         """Let a new primary admit clients when `copies` of these nodes have the log up to `end`."""
         self._names, self._copies, self._unprotected_until = names, copies, 0
+        self.problem = ""
         await self._wait_for(end)
-        real = replace(self._setting.current, acknowledged_by=acknowledged_by(names, copies), admits_clients=True)
-        await self._setting.load(real)
+        wanted = acknowledged_by(self._standbys(names), copies)
+        await self._setting.load(replace(self._setting.current, acknowledged_by=wanted, admits_clients=True))
         if wrong := await self._server.query(statements.WRONG_ACCESS):
             raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
 
+    def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
+        """Return the names that count for these nodes. A replica from before release 3 has the name of its node."""
+        return (*map(standby_name, nodes), *(nodes if self._former.password else ()))
+
     async def _wait_for(self, end: int) -> None:
-        names, copies = self._names, self._copies
-        nodes, now = ", ".join(names), asyncio.get_running_loop().time
+        names, copies = self._standbys(self._names), self._copies
+        nodes, now = ", ".join(self._names), asyncio.get_running_loop().time
         began_s = connected_s = now()
         while copies:
             self._context.report_progress(f"waiting until {copies} of the nodes {nodes} follow")
@@ -71,17 +79,17 @@ class Members:
     async def use(self, names: tuple[str, ...], copies: int) -> None:
         """Change who must have each change. Commits wait for a moment, until the former setting has surely ended."""
         self._names, self._copies = names, copies
-        wanted = acknowledged_by(names, copies)
+        wanted = acknowledged_by(self._standbys(names), copies)
         if self._setting.is_used(replace(self._setting.current, acknowledged_by=wanted)):
             return
         if wanted:
             end = await self._setting.hold_back()
             if self._setting.was_overridden:
-                self._unprotected_until = end
+                self._unprotected_until = max(self._unprotected_until, end)
         await self._setting.load(replace(self._setting.current, acknowledged_by=wanted))
         self._setting.was_overridden = False
         if wanted:
-            await self._server.query(*statements.release_commits(names))
+            await self._server.query(*statements.release_commits(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
         """Return how much of the log each replica has on which the primary can rely. First undo ALTER SYSTEM.
@@ -89,9 +97,29 @@ class Members:
         A replica is left out while it lacks commits that did not wait for it. If no replica is left, the cluster
         records that only the primary has every commit.
         """
+        await self._end_false_standbys()
         await self._setting.check()
         await self.use(self._names, self._copies)
-        rows = await self._server.query(statements.FOLLOWERS)
+        rows = [
+            (node, on_disk, end)
+            for name, on_disk, end in await self._server.query(statements.FOLLOWERS)
+            if name in self._standbys((node := name.removeprefix(NAME_PREFIX),))
+        ]
         has = {node: int(on_disk) for node, on_disk, _ in rows if int(on_disk) >= self._unprotected_until}
         applied = {node: int(end) for node, _, end in rows if node in has}
         return {node: has[node] for node in without_backlog(applied, self._names)}
+
+    async def _end_false_standbys(self) -> None:
+        """End the sessions that pose as members, and rely on no replica that lacks what they have confirmed.
+
+        Until it starts again, PostgreSQL lets no commit wait that lies before the highest confirmed place. That also
+        holds if the place is far beyond the end of the log, and if the session has ended.
+        """
+        for user, address, confirmed, _ in await self._server.query(statements.END_FALSE_STANDBYS):
+            ((end,),) = await self._server.query(statements.LOG_END)
+            self._unprotected_until = max(self._unprotected_until, int(confirmed), int(end))
+            self.problem = (
+                f"the user {user} at {address} has posed as a replica, so commits may not wait for the real ones; "
+                "take the right REPLICATION from this user, then take the resource offline and online"
+            )
+            self._context.log(f"ending a session: {self.problem}", level="warning")

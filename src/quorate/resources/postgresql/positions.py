@@ -148,6 +148,8 @@ class PrimaryState(LocalValue, kw_only=True):
     """The beginning of the oldest file of its log."""
     earlier: Mapping[int, int]
     """The end of each earlier generation that belongs to the history of the data."""
+    knows_prefix: bool
+    """True if the primary counts a replica under a name with NAME_PREFIX."""
 
     def can_continue(self, position: ReplicaPosition) -> bool:
         """Return True if the primary has everything that a replica at this position has, and all that follows."""
@@ -161,7 +163,8 @@ SELECT pg_walfile_name(pg_current_wal_lsn()) AS file WHERE NOT pg_is_in_recovery
 SELECT (SELECT system_identifier FROM pg_control_system()), left(file, 8), pg_current_wal_flush_lsn() - '0/0',
 (SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'),
 pg_size_bytes(current_setting('wal_segment_size')),
-convert_from(pg_read_binary_file('pg_wal/' || left(file, 8) || '.history', 0, 1000000, true), 'UTF8')
+convert_from(pg_read_binary_file('pg_wal/' || left(file, 8) || '.history', 0, 1000000, true), 'UTF8'),
+current_setting('quorate.name_prefix', true)
 FROM own"""
 """The question to a primary. A standby returns no row."""
 
@@ -170,7 +173,7 @@ def read_primary(rows: list[Row]) -> PrimaryState | None:
     """Read the answer to PRIMARY_QUERY. Return None if the other server is no primary."""
     if not rows:
         return None
-    data, generation, end, oldest, file_bytes, history = rows[0]
+    data, generation, end, oldest, file_bytes, history, prefix = rows[0]
     branches = (line.split() for line in history.splitlines())
     return PrimaryState(
         data=data,
@@ -178,4 +181,5 @@ def read_primary(rows: list[Row]) -> PrimaryState | None:
         end=int(end),
         begin=(int(oldest[:8], 16) << 32) + int(oldest[8:], 16) * int(file_bytes),
         earlier={int(words[0]): log_place(words[1]) for words in branches if len(words) > 1 and words[0].isdigit()},
+        knows_prefix=bool(prefix),
     )

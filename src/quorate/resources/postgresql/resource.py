@@ -80,7 +80,7 @@ class Postgresql(ReplicatedType):
         self._server = Server(self.context, self.read_settings(Settings), self._folders.run, self._on_end)
         self._logins = Logins(self.context, self._server)
         self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
-        self._members = Members(self.context, self._server, self._setting)
+        self._members = Members(self.context, self._server, self._setting, self._logins.former)
         self._log = ServerLog(self._server)
         self._copies = Copies(self.context, self._folders, self._server, self._logins)
         self._disk = FullDisk(self.context, self._folders, self._server)
@@ -99,8 +99,8 @@ class Postgresql(ReplicatedType):
         self._streams = False
 
     @override
-    async def deleted(self) -> None:
-        """Remove the configuration. The data stay, because nobody could bring them back."""
+    async def close(self) -> None:
+        """Remove the configuration and the keys. The data stay, because nobody could bring them back."""
         await self._folders.remove()
 
     # ---------------------------------------------------------------- data
@@ -138,7 +138,7 @@ class Postgresql(ReplicatedType):
         settings = self._renew_settings()
         await self._setting.write()
         await self._copies.replace(primary)
-        await self._setting.write(primary)
+        await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
         await self._server.start(standby=True)
         # The copied files are not from one moment. Only the log of the primary makes them one whole.
         await wait_with_progress(self.context, "reading the log of the primary", self._become_whole(primary))
@@ -196,6 +196,7 @@ class Postgresql(ReplicatedType):
             await self._setting.write_credentials()  # the primary has just accepted them
         source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
         wanted = replace(self._setting.current, primary=source, login=login, admits_clients=source is not None)
+        wanted = replace(wanted, uses_prefix=self._copies.knows_prefix)
         if not self._setting.is_used(wanted):
             self._is_sealed, self._sealed_at = False, None
             try:
@@ -407,7 +408,7 @@ class Postgresql(ReplicatedType):
     def problem(self) -> str:
         """Return why a standby does not answer or follow, or what endangers the commits of a primary."""
         if self._is_primary:
-            return self._primary_problem
+            return self._members.problem or self._primary_problem
         if not self._stands_by:
             return ""
         is_refused = self._followed is not None and not self._streams

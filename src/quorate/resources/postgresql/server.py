@@ -8,6 +8,7 @@ former server has certainly ended. A server that somebody else has started still
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
@@ -50,6 +51,20 @@ for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break
 STOP: Final = 'read -r main < "$1" && kill -INT "$main"'
 """Asks the process in the lock file of the socket to stop. The user of the server can write any number there, so this
 runs with his rights, and never with those of root."""
+END_SILENT_CLIENTS: Final = f"""read -r main < "$1" || exit
+for title in $(grep -lsz '^{PROGRAMS}/postgres$' /proc/[0-9]*/cmdline); do
+    process=${{title%/*}}
+    [ "$process/ns/pid" -ef /proc/self/ns/pid ] || continue # /proc shows the whole machine, with its numbers
+    number=$(sed -n 's/^NSpid:.*\\s//p' "$process/status")
+    [ "$number" = "$main" ] || kill -TERM "$number"
+done"""
+"""Ends the processes whose clients have sent nothing yet. Only they still have the title of the main process.
+
+A server that stops ends its sessions. But it waits up to `authentication_timeout` for the clients that it will refuse:
+those above its limit, and those that have connected during the stop.
+"""
+SILENT_CLIENTS_S: Final = 0.5
+"""How long a stop waits for such clients."""
 JOIN_AUTHORITIES: Final = 'cd "$1" && cat -- "$2" "$3" > "$4.new" && mv "$4.new" "$4"'
 READ_SETTINGS: Final = f"""data=$1 file=$2; shift 2
 for name; do {PROGRAMS}/postgres -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
@@ -241,7 +256,7 @@ class Server:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = asyncio.wait_for(self._ended.wait(), self.settings.stop_limit_ms / 1000)
+        ended = asyncio.wait_for(self._wait_for_end(), self.settings.stop_limit_ms / 1000)
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -249,6 +264,14 @@ class Server:
         finally:
             await self.kill()
         return True
+
+    async def _wait_for_end(self) -> None:
+        while not self._ended.is_set():
+            try:
+                await asyncio.wait_for(self._ended.wait(), SILENT_CLIENTS_S)
+            except TimeoutError:
+                with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
+                    await self.run("/bin/sh", "-c", END_SILENT_CLIENTS, "sh", f"{self._socket}.lock")
 
     async def kill(self) -> None:
         """Kill the server, and all programs that were started here."""

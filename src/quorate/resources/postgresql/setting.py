@@ -72,7 +72,7 @@ class LoadedSetting:
         """Return True if the server must be started again before it uses these properties."""
         return self._main != main_file(settings, str(self._folders.run))
 
-    async def write(self, primary: Replica | None = None) -> None:
+    async def write(self, primary: Replica | None = None, *, uses_prefix: bool = True) -> None:
         """Write all files for the next start. The server will acknowledge nothing.
 
         If it follows a primary, it will admit clients, which can only read.
@@ -82,7 +82,11 @@ class LoadedSetting:
         await self._logins.renew()
         login = self._logins.accepted if primary else None
         self.current = ReplicationSetting(
-            number=self.current.number + 1, primary=primary, login=login, admits_clients=primary is not None
+            number=self.current.number + 1,
+            primary=primary,
+            login=login,
+            uses_prefix=uses_prefix,
+            admits_clients=primary is not None,
         )
         self._written = {}
         self._is_loaded, self.was_overridden = True, False  # by the start that follows

@@ -128,6 +128,15 @@ def end_strangers(issuers: tuple[str, ...]) -> str:
 AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are quoted
 
 
+END_FALSE_STANDBYS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
+coalesce(greatest(flush_lsn, replay_lsn) - '0/0', 0), pg_terminate_backend(pid, 1000)
+FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{ROLE}'"""  # noqa: S608 - our own words
+"""End the sessions of other users that count for commits. Return the user, the address and the confirmed place of each.
+
+Every user with the right REPLICATION can take the name of a replica, and `pg_hba.conf` cannot tell it from a client.
+"""
+
+
 def note_archived(timeline: int) -> str:
     """Return the statement that stores in the database which history files need no archiving any more."""
     return f"COMMENT ON ROLE {ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
@@ -163,9 +172,9 @@ LOG_END: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
 def wait_for_members(members: tuple[str, ...], copies: int, place: int) -> tuple[str, str]:
-    """Return statements that wait up to one second until `copies` of these nodes have the log up to `place`.
+    """Return statements that wait up to one second until `copies` of these standbys have the log up to `place`.
 
-    The result is how many nodes have it.
+    The result is how many standbys have it.
     """
     names = _names(members)
     count = f"""SELECT count(DISTINCT application_name) FROM pg_stat_replication
@@ -181,7 +190,7 @@ END LOOP; END $$""",
 
 
 def connected(members: tuple[str, ...]) -> str:
-    """Return the question which of these nodes receive the log, also if they have a backlog."""
+    """Return the question which of these standbys receive the log, also if they have a backlog."""
     return f"""SELECT DISTINCT application_name FROM pg_stat_replication
 WHERE usename = '{ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
 
@@ -196,7 +205,7 @@ def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
         f"""DO $$ BEGIN FOR attempt IN 1..100 LOOP
 PERFORM pg_stat_clear_snapshot();
 EXIT WHEN NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority = 0 AND state = 'streaming'
-    AND application_name IN ({_names(members)}));
+    AND usename = '{ROLE}' AND application_name IN ({_names(members)}));
 PERFORM pg_sleep(0.001);
 END LOOP; END $$""",
         COMMIT,
@@ -219,7 +228,8 @@ FOLLOWERS: Final = f"""SELECT application_name, flush_lsn - '0/0', coalesce(repl
 FROM pg_stat_replication WHERE usename = '{ROLE}' AND application_name <> '{COPY_SESSION}'
 AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words are our own
 
-COUNTED_REPLICAS: Final = "SELECT FROM pg_stat_replication WHERE state = 'streaming' AND sync_priority > 0"
+COUNTED_REPLICAS: Final = f"""SELECT FROM pg_stat_replication
+WHERE usename = '{ROLE}' AND state = 'streaming' AND sync_priority > 0"""
 """Return a row for each replica that follows the primary, and that counts for commits."""
 
 _OWN: Final = ", ".join(f"'{name}'" for name in sorted(OWN_SETTINGS))
