@@ -25,7 +25,10 @@ from real_nodes.redis_replicas import (
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.redis.resource import Redis
+from quorate.resources.redis.server import IDENTITY
+from quorate.resources.redis.state import RedisState, lost_state
 from quorate.sdk.memory import MemoryContext
+from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 
@@ -104,6 +107,10 @@ async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
     await first.seal()
     await second.seal()
     assert await order_of(second) >= await order_of(first)
+    files = Path(first._server.files.password).parent
+    assert files.exists()
+    await first.terminate()
+    assert not files.exists(), "a host can end without closing its resources"
     await promote(second, 2)
     assert await ask(2, "GET", "a") == "1"
 
@@ -176,7 +183,65 @@ async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis
         await second.create()
         await promote(second, 2)
         assert await ask(2, "GET", "owner") == "n2", has_identity
-        await ask(2, "FUNCTION", "FLUSH")  # like the data of a server that the cluster has never run
+        # Make them like the data of a server that the cluster has never run.
+        await administer(second, "FUNCTION", "FLUSH")
+        await administer(second, "SHUTDOWN")
+        await second.terminate()
+        Path(second._server.settings.data_folder, IDENTITY).unlink()  # noqa: ASYNC240 - it is in memory
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("damage", ["flush", "other library", "other data", "older mark"])
+async def test_replicas_fail_over_after_their_state_was_removed_or_replaced(
+    replicas: tuple[Redis, Redis, Redis], damage: str
+) -> None:
+    first, second, third = replicas
+    await first.create()
+    await promote(first, 1)
+    for replica in (second, third):
+        await replica.rebuild(at(1))
+    known = await second.position()
+    assert known is not None
+    other = "#!lua name=quorate\nredis.register_function('x', function() return 1 end)"
+    command = {
+        "flush": ("FUNCTION", "FLUSH"),
+        "other library": ("FUNCTION", "LOAD", "REPLACE", other),
+        "other data": RedisState(data="f" * 32, generation=9).library(),
+        "older mark": RedisState(data=known.data).library(),
+    }[damage]
+    await order_of(third)
+    assert await administer(first, *command) in {"OK", "quorate"}
+    for node, replica in ((3, third), (2, second)):
+        await ask(1, "SET", "last", f"n{node}")
+        async with asyncio.timeout(LIMIT_S):
+            while await ask(node, "GET", "last") != f"n{node}":
+                pass
+        await replica.seal()
+    await administer(first, "SHUTDOWN", "NOW")
+    await first.terminate()
+    newer, older = await second.position(), await third.position()
+    assert newer is not None
+    assert older is not None
+    assert newer.data == older.data == known.data
+    assert newer.order > older.order > known.order
+    if damage == "flush":  # after a restart, a server knows only whose data it has
+        await first.seal()
+        assert await first.position() == ReplicaPosition(known.data, (0, 0, 0))
+    await promote(second, 2)
+    for replica in (third, first) if damage == "flush" else (third,):
+        await replica.stand_by(at(2))
+        await follows(second, replica.context.node)
+        assert (await order_of(replica))[0] == 2
+    assert await ask(3, "GET", "last") == "n2"
+
+
+def test_server_that_may_have_lost_its_data_with_its_state_reports_no_position() -> None:
+    known = RedisState(data="a" * 32, generation=3, mark=7, stream="s")
+    empty = "role:slave\nmaster_replid:s\nmaster_repl_offset:5\nrdb_changes_since_last_save:0\naof_enabled:1\n"
+    assert lost_state(empty, known, "") is not None
+    assert lost_state(empty.replace("aof_enabled:1", "aof_enabled:0"), known, "") is None, "a copy has failed"
+    assert lost_state(empty + "db0:keys=1", None, known.data) is not None
+    assert lost_state(empty, None, known.data) is None, "it has restarted without its files"
 
 
 @pytest.mark.root
@@ -185,7 +250,7 @@ async def test_failover_works_despite_settings_and_commands_of_users(replicas: t
     settings: PropertyValue = ["replica_serve_stale_data=no", "min_replicas_to_write=1", "busy_reply_threshold=10"]
     for replica in (first, second):
         assert isinstance(replica.context, MemoryContext)
-        replica.context.properties = {**replica.context.properties, "settings": settings}
+        replica.context.properties = {**replica.context.properties, "settings": settings, "client_functions": True}
     await first.create()
     await promote(first, 1)
     await second.rebuild(at(1))

@@ -166,6 +166,8 @@ async def test_client_can_neither_act_as_a_replica_nor_repoint_one(replicas: tup
     forbidden = (
         *("REPLCONF ip-address n3", "REPLICAOF 127.0.0.9 1", "SLAVEOF NO ONE", "FAILOVER", "SHUTDOWN"),
         *("CONFIG GET masterauth", "CONFIG SET tls-replication no", "ACL SETUSER default +@all", "ACL LIST"),
+        *("FUNCTION FLUSH", "FUNCTION DELETE quorate", "FUNCTION LOAD REPLACE x", "FUNCTION RESTORE x FLUSH"),
+        *("CLIENT KILL TYPE master", "CLIENT UNBLOCK 1", "CLIENT PAUSE 1", "SCRIPT DEBUG SYNC", "MIGRATE a 1 b 0 1"),
     )
     for command in forbidden:
         assert "NOPERM" in await ask(2, *command.split()), command

@@ -30,9 +30,13 @@ REPLICATION: Final = ("psync", "replconf")
 """The commands with which a replica follows its primary."""
 HARMLESS: Final = (
     *("role", "lastsave", "save", "bgsave", "bgrewriteaof", "slowlog", "latency", "monitor", "config|resetstat"),
-    *("client|list", "client|kill", "client|unblock", "client|no-evict"),
+    *("client|list", "client|no-evict"),
 )
 """The administrative commands that clients may use. `CONFIG GET` would show the password of the replicas."""
+HARMFUL: Final = ("migrate", "script|debug")
+"""Other commands that clients may not use. They stop the whole server while it waits for another machine."""
+FUNCTION_CHANGES: Final = ("function|load", "function|delete", "function|flush", "function|restore")
+"""The commands that can change the function of the cluster (`redis.state`). No right is for one function alone."""
 
 
 def password_rules(*passwords: str) -> tuple[str, ...]:
@@ -40,11 +44,15 @@ def password_rules(*passwords: str) -> tuple[str, ...]:
     return ("resetpass", *(f"#{hashlib.sha256(password.encode()).hexdigest()}" for password in passwords))
 
 
-def user_lines(clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool) -> list[str]:
+def user_lines(
+    clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool, client_functions: bool
+) -> list[str]:
     """Return the lines of the configuration that define the users with these passwords."""
     allowed = (*HARMLESS, *(REPLICATION if clients_replicate else ()))
+    denied = (*HARMFUL, *(() if client_functions else FUNCTION_CHANGES))
+    exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
     users = {
-        "default": (*password_rules(clients), "~* &* +@all -@admin", *(f"+{command}" for command in allowed)),
+        "default": (*password_rules(clients), "~* &* +@all -@admin", *exceptions),
         CLUSTER_USER: (*password_rules(cluster), "~* &* +@all"),
         REPLICA_USER: (*password_rules(*replicas), "+ping +info +fcall_ro", *(f"+{one}" for one in REPLICATION)),
     }
@@ -57,6 +65,7 @@ class KeyFiles:
     def __init__(self, resource_id: str) -> None:
         self._folder = RUN_FOLDER / resource_id
         self._disk = DiskWork(f"the disk of {RUN_FOLDER}", DISK_LIMIT_S)
+        self._may_exist = True
         self.authorities: Final = f"{self._folder}/authorities.pem"
         self.own: Final = f"{self._folder}/replica.pem"
         """The certificate and its key. They are one file, so that they always belong together."""
@@ -78,11 +87,14 @@ class KeyFiles:
                     write_file(location.folder, location.name, text.encode(), lasting=False)
                     os.chown(location.name, owner.pw_uid, owner.pw_gid, dir_fd=location.folder, follow_symlinks=False)
 
+        self._may_exist = True
         await self._run(work)
 
     async def remove(self) -> None:
         """Remove all files. Raise ResourceFailed."""
-        await self._run(lambda: shutil.rmtree(self._folder, ignore_errors=True))
+        if self._may_exist:
+            await self._run(lambda: shutil.rmtree(self._folder, ignore_errors=True))
+            self._may_exist = False
 
     async def _run(self, work: Callable[[], None]) -> None:
         try:

@@ -80,6 +80,12 @@ MANIFEST: Final = Manifest(
             reserved_names=DECIDED,
         ),
         PropertyDefinition(
+            name="client_functions",
+            kind=PropertyKind.BOOLEAN,
+            default=False,
+            words="true if clients may load and delete functions; then a client can disturb a failover",
+        ),
+        PropertyDefinition(
             name="user",
             kind=PropertyKind.STRING,
             form=PropertyForm.WORD,
@@ -99,6 +105,7 @@ class Settings(msgspec.Struct, frozen=True):
     replication_port: int
     listen_addresses: list[str]
     settings: list[str]
+    client_functions: bool
     user: str
 
     @property

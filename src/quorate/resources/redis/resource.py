@@ -56,11 +56,6 @@ class Redis(ReplicatedType):
         self._stopped_at: ReplicaPosition | None = None
         """The position of the stopped server, if it is known."""
 
-    @override
-    async def close(self) -> None:
-        """Remove the certificates of this node. The data stay."""
-        await self._server.files.remove()
-
     # ---------------------------------------------------------------- data
 
     @override
@@ -217,10 +212,7 @@ class Redis(ReplicatedType):
     async def _repaired_state(self) -> RedisState | None:
         """Return the state of the running server, after undoing commands of clients that would prevent a failover."""
         state = await self._server.state()
-        if state is None and self._is_primary and NO_STATE in self._server.refusal:
-            self.context.log("restoring the function quorate_state, which the cluster needs", level="warning")
-            await self._store(self._marked)
-        elif state is None and self._stands_by and self._followed is None:
+        if state is None and self._stands_by and self._followed is None:
             await self._server.end_script()
         elif state is not None and self._stands_by and not state.is_replica:
             self.context.log("undoing REPLICAOF NO ONE, because the cluster chooses the primary", level="warning")
@@ -260,22 +252,28 @@ class Redis(ReplicatedType):
             raise
 
     async def _mark(self, state: RedisState) -> RedisState:
-        """Write a new mark into the data of the primary, if they have changed since the last one."""
+        """Write a new mark into the data of the primary, if they have changed or somebody has replaced the last one."""
         marked, is_secured = self._marked, self._server.is_secured
-        if (state.changes, state.mark, state.is_secured) == (marked.changes, marked.mark, is_secured):
+        written = replace(marked, mark=marked.mark + 1, is_secured=is_secured)
+        if state.is_lost or state.stamp != marked.stamp:
+            self.context.log("restoring the function quorate_state, which the cluster needs", level="warning")
+            await self._store(written)
+        elif (state.changes, state.is_secured) == (marked.changes, is_secured):
             return state
-        try:
-            await self._server.send(*replace(state, mark=state.mark + 1, is_secured=is_secured).library())
-        except NoAnswer:  # Redis accepts no changes now, for example because its memory is full
-            return state
-        return await self._read_mark()
+        else:
+            try:
+                await self._server.send(*written.library())
+            except NoAnswer:  # Redis accepts no changes now, for example because its memory is full
+                return state
+        return await self._read_mark(written)
 
-    async def _read_mark(self) -> RedisState:
-        marked = await self._server.state()
-        if marked is None:
+    async def _read_mark(self, written: RedisState) -> RedisState:
+        """Return the state after a mark was written. A client may have replaced the mark already."""
+        state = await self._server.state()
+        if state is None:
             raise ResourceFailed("Redis does not answer any more")
-        self._marked = marked
-        return marked
+        self._marked = replace(state, data=written.data, generation=written.generation, mark=written.mark)
+        return self._marked
 
     # ---------------------------------------------------------------- primary
 
@@ -294,8 +292,11 @@ class Redis(ReplicatedType):
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._stands_by = True, False
         self._changeover.begin_as_primary()
-        await self._store(replace(state, generation=promotion.generation, mark=state.mark + 1))
-        await self._read_mark()
+        # The marks of a generation must rise, also if the state was lost before a restart.
+        mark = max((state.mark, *promotion.reached[1:2]))
+        written = replace(state, generation=promotion.generation, mark=mark + 1)
+        await self._store(written)
+        await self._read_mark(written)
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
@@ -313,7 +314,7 @@ class Redis(ReplicatedType):
             raise ResourceFailed("Redis does not answer")
         # A replica that lacks the newest mark has confirmed less than the primary had sent when it wrote this mark.
         return {
-            node: (state.generation, marked.mark - (offset < marked.offset), offset)
+            node: (marked.generation, marked.mark - (offset < marked.offset), offset)
             for node, offset in state.followers.items()
         }
 

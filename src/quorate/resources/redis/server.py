@@ -11,7 +11,7 @@ from typing import Final
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.redis.access import CLUSTER_USER, REPLICA_USER, REPLICATION, KeyFiles, password_rules, user_lines
 from quorate.resources.redis.manifest import Settings
-from quorate.resources.redis.state import READ, RedisState, read_state
+from quorate.resources.redis.state import DETAILS, READ, RedisState, lost_state, read_state
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
@@ -29,6 +29,11 @@ SECURED: Final = "quorate.secured"
 """The file in the data folder which says that this replica never replicates without TLS (`redis.changeover`)."""
 NO_STATE: Final = "Function not found"
 """A part of the refusal of a server whose data have no identity."""
+FOREIGN_STATE: Final = "script with write flag"
+"""A part of the refusal if an ordinary function has the name of the cluster's function."""
+IDENTITY: Final = "appendonlydir/quorate.identity"
+"""The file that names the data if their state is lost. In this folder, it is moved and deleted with them."""
+NOTE_IDENTITY: Final = f'cd "$1" && echo "$2" >{IDENTITY}.new && mv {IDENTITY}.new {IDENTITY}'
 
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'
 HAS_SNAPSHOT: Final = 'test -e "$1/dump.rdb"'
@@ -72,6 +77,10 @@ class Server:
         """The credentials that the running server uses."""
         self.refusal = ""
         """Why the server has not reported its state when it was last asked. Empty if it has."""
+        self._known: RedisState | None = None
+        """The last state that the running server has reported, and that was not lost."""
+        self._noted = ""
+        """The identity that was written to the data folder since the start."""
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
@@ -100,11 +109,12 @@ class Server:
     async def needs_restart(self, wanted: Settings) -> bool:
         """Return True if the running server must start again to use these properties and the present password."""
         own = self.settings
-        differs = (own.port, own.tls_port, own.listen_addresses, own.settings) != (
+        differs = (own.port, own.tls_port, own.listen_addresses, own.settings, own.client_functions) != (
             wanted.port,
             wanted.tls_port,
             wanted.listen_addresses,
             wanted.settings,
+            wanted.client_functions,
         )
         return differs or self._started_with != await self._password()
 
@@ -112,6 +122,7 @@ class Server:
         """Start the server as a replica that follows nobody, and wait until it has read its data."""
         await self.kill()
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
+        self._known, self._noted = None, ""
         self.is_secured, self.follows_plain = await self._prepare(), False
         self._credentials = credentials = await self._present_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
@@ -160,7 +171,11 @@ class Server:
         lines += [f"bind {' '.join(own.listen_addresses)}", f"port {own.port}", "protected-mode no"]
         lines += [f"unixsocket {SOCKET}", "unixsocketperm 700"]
         lines += user_lines(
-            self._started_with, self._own_password, credentials.passwords, clients_replicate=not self.is_secured
+            self._started_with,
+            self._own_password,
+            credentials.passwords,
+            clients_replicate=not self.is_secured,
+            client_functions=own.client_functions,
         )
         lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-auth-clients yes", "tls-replication yes"]
         lines += [f"tls-ca-cert-file {files.authorities}", f"tls-cert-file {files.own}", f"tls-key-file {files.own}"]
@@ -251,16 +266,36 @@ class Server:
     async def state(self) -> RedisState | None:
         """Return the state of the data. Return None if there are none yet, or if the server does not answer."""
         try:
-            answer = await self.send(*READ)
+            state = await self._stored_state() or await self._lost_state()
         except NoAnswer as problem:
             self.refusal = str(problem)
             return None
-        state = read_state(answer)
-        self.refusal = "" if state is not None else f"{NO_STATE}: a client has replaced it"
+        self.refusal = "" if state is not None else f"{NO_STATE}: quorate_state"
         return state
+
+    async def _stored_state(self) -> RedisState | None:
+        """Return what the function of the cluster says, or None if it is missing or foreign. Raise NoAnswer."""
+        try:
+            state = read_state(await self.send(*READ))
+        except NoAnswer as problem:
+            if NO_STATE in str(problem) or FOREIGN_STATE in str(problem):
+                return None
+            raise
+        if state is None or (self._known is not None and not state.can_follow(self._known)):
+            return None
+        self._known = state
+        if state.data != self._noted:
+            end = await self._call(("/bin/sh", "-c", NOTE_IDENTITY, "sh", self.settings.data_folder, state.data))
+            self._noted = state.data if end.exit_code == 0 else ""
+        return state
+
+    async def _lost_state(self) -> RedisState | None:
+        noted = await self._call(("/bin/sh", "-c", f'head -c 32 "$1/{IDENTITY}"', "sh", self.settings.data_folder))
+        return lost_state(await self.send(*DETAILS), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
         """Store the identity, generation and mark, also if Redis refuses the changes of clients. Raise NoAnswer."""
+        self._known = state
         try:
             await self.send(*state.library())
         except NoAnswer:
@@ -309,11 +344,13 @@ class Server:
                 await self._ended.wait()
 
     async def kill(self) -> None:
-        """Kill the server, and all programs that were started here."""
+        """Kill the server, and all programs that were started here. Remove its keys and its password."""
         self._runs = False
         sandbox, self._sandbox = self._sandbox, None
         if sandbox is not None:
             await sandbox.kill()
+        with contextlib.suppress(ResourceFailed):  # the server has ended, and the next call tries it again
+            await self.files.remove()
 
     async def _call(self, words: tuple[str, ...], **environment: str) -> CallEnd:
         program = Program(arguments=words, environment=environment, user=self.settings.user, uses_cluster=False)

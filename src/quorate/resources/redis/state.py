@@ -3,6 +3,9 @@
 Redis counts the bytes that it sends to its replicas. This number begins again after each restart, so it says little
 about the data. The primary therefore also writes a *mark* into its data, about once a second, if they have changed. The
 marks of a generation rise. A function keeps them, because `FLUSHALL` deletes keys, but no functions.
+
+If somebody removes or replaces the function, the state is *lost*, on the replicas too. The primary writes it again.
+Until then, a server reports what it is sure to have, so it never wins against a newer replica that knows its state.
 """
 
 from __future__ import annotations
@@ -11,11 +14,13 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.model.base import LocalValue, field
+from quorate.model.base import LocalValue, field, replace
 from quorate.sdk.replicated_type import ReplicaPosition
 
 READ: Final = ("FCALL_RO", "quorate_state", "0")
 """The command that returns the text for `read_state`."""
+DETAILS: Final = ("INFO", "replication", "persistence", "keyspace")
+"""The command that returns the text for `lost_state`."""
 LATE_S: Final = 3
 """Replicas answer every second. If one has been silent for longer, it does not follow any more."""
 
@@ -37,6 +42,8 @@ class RedisState(LocalValue, kw_only=True):
     data: str
     generation: int = 0
     mark: int = 0
+    is_lost: bool = False
+    """True if the function is missing or foreign. The true generation and mark can then be higher."""
     is_secured: bool = False
     """True if the primary has said that all replicas use TLS (`redis.changeover`)."""
     offset: int = 0
@@ -60,6 +67,15 @@ class RedisState(LocalValue, kw_only=True):
         """Return the position of the newest change."""
         return ReplicaPosition(self.data, (self.generation, self.mark, self.offset))
 
+    @property
+    def stamp(self) -> tuple[str, int, int]:
+        """Return what only the primary's resource may change: the identity, the generation and the mark."""
+        return self.data, self.generation, self.mark
+
+    def can_follow(self, former: RedisState) -> bool:
+        """Return False if no primary can have written this state after `former`."""
+        return self.stream != former.stream or (self.data == former.data and self.stamp >= former.stamp)
+
     def library(self) -> tuple[str, ...]:
         """Return the command that stores the identity, the generation and the mark."""
         code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured)
@@ -72,6 +88,21 @@ def read_state(text: str) -> RedisState | None:
         return _read_state(text)
     except (ValueError, KeyError):
         return None
+
+
+def lost_state(details: str, known: RedisState | None, noted: str) -> RedisState | None:
+    """Return what a server without its function is sure to have. Return None if it may have lost its data, too.
+
+    `known` is the last state since the start of the server. `noted` is the identity that is noted beside the data.
+    """
+    state = read_state(f"{known.data if known else noted} 0 0\n{details}")
+    if state is None or (
+        state.is_replica and not state.is_on_disk
+    ):  # a copy that fails leaves the server so, and empty
+        return None
+    if known is not None and known.stream == state.stream:
+        return replace(state, is_lost=True, generation=known.generation, mark=known.mark)
+    return replace(state, is_lost=True) if known is not None or "keys=" in details else None
 
 
 def _read_state(text: str) -> RedisState:
