@@ -23,7 +23,7 @@ from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources import find_type
 from quorate.resources.own_types import types_folder
 from quorate.sdk.testing import check_conformance
-from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState
+from quorate.wire.host_channel import Close, LogRecord, Offline, Online, Open, ReportedState
 
 PAGE = Path(__file__).parents[2] / "docs/howto/write-a-resource-type.md"
 
@@ -205,3 +205,27 @@ def test_type_is_loaded_once_and_again_at_the_next_start_after_its_file_has_chan
         assert logged == ["opened 1", "opened 2"]
         host.process.send_signal(signal.SIGTERM)
         assert host.wait() == 0
+
+
+SLOW_CLOSE = """
+    async def close(self):
+        import asyncio, pathlib
+        self.context.log("closing")
+        await asyncio.sleep(0.3)
+        pathlib.Path("TRACE").write_text("closed")
+"""
+
+
+@pytest.mark.root
+def test_host_that_is_stopped_lets_a_type_finish_closing(folder: Path, tmp_path: Path) -> None:
+    """The service stops the host of a deleted resource right after it has told it to close the resource."""
+    require_root()
+    trace = tmp_path / "trace"
+    (folder / "own.py").write_text((OWN + SLOW_CLOSE).replace("TRACE", str(trace)))
+    with HostUnderTest(tmp_path, name="own-1") as host:
+        service = host.connect()
+        service.send(Open("r", "own", "r", {}), Close("r", deleted=True))
+        service.until(lambda report: isinstance(report, LogRecord) and report.text == "closing")
+        host.process.send_signal(signal.SIGTERM)
+        assert host.wait() == 0
+    assert trace.read_text() == "closed"

@@ -24,6 +24,10 @@ from real_nodes.redis_replicas import (
 
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
+from quorate.node.config.paths import FilePaths
+from quorate.node.config.retired_state import archive_state
+from quorate.resources.postgresql import folders
+from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.server import IDENTITY
 from quorate.resources.redis.state import RedisState, lost_state
@@ -113,6 +117,16 @@ async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
     assert not files.exists(), "a host can end without closing its resources"
     await promote(second, 2)
     assert await ask(2, "GET", "a") == "1"
+
+
+def test_machine_that_leaves_the_cluster_keeps_no_keys_of_replicas(tmp_path: Path) -> None:
+    file_paths = FilePaths(tmp_path)
+    file_paths.state.mkdir(parents=True)
+    keys = [tmp_path / folder.relative_to("/") / "id" for folder in (access.RUN_FOLDER, folders.RUN_FOLDER)]
+    for folder in keys:
+        folder.mkdir(parents=True)
+    archive_state(file_paths, "evicted")
+    assert not [folder for folder in keys if folder.exists()]
 
 
 @pytest.mark.root

@@ -76,6 +76,8 @@ class FilePaths:
         """The position up to which this node has read the database."""
         self.store: Final = self.state / "store"
         """The folder for the data of database members, with one folder for each member."""
+        self.replica_keys: Final = (self.run / "postgresql", self.run / "redis")
+        """The folders in which databases get their keys. Each start of a server writes them again."""
         self.holdings: Final = self.run / "holdings"
         """The list of the processes and addresses that resource hosts use. The sentinel needs this list to end them.
 

@@ -1,6 +1,6 @@
 """Rename the state folder of a machine that belongs to no cluster any more (design §3 and §8).
 
-Nothing is deleted. If the state folder is a mount point, it cannot be renamed. The content of a mount point moves into
+No state is deleted. If the state folder is a mount point, it cannot be renamed. The content of a mount point moves into
 a new folder inside the state folder. The identity file moves first. Without this file, the machine is not a node any
 more, even if the other files are not moved. The sentinel calls this module as its last action, so this module uses only
 Python's standard library.
@@ -8,6 +8,7 @@ Python's standard library.
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 from typing import Final
 
@@ -20,10 +21,13 @@ ARCHIVE_PREFIX: Final = "retired-"
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     """Rename the state folder, and return its new path. Raises OSError.
 
-    The systemd units of the cluster's resources stay blocked, because the cluster may still run them.
+    The systemd units of the cluster's resources stay blocked, because the cluster may still run them. The keys of
+    replicas are removed here, because their resource hosts may have been killed.
     """
     if file_paths.is_machine:
         block_units()
+    for folder in file_paths.replica_keys:
+        shutil.rmtree(folder, ignore_errors=True)
     state = file_paths.state
     target = _free_path(state.parent, f"{state.name}.{ARCHIVE_PREFIX}{suffix}")
     try:
