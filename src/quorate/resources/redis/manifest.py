@@ -83,7 +83,7 @@ MANIFEST: Final = Manifest(
             name="client_functions",
             kind=PropertyKind.BOOLEAN,
             default=False,
-            words="true if clients may load and delete functions; then a client can disturb a failover",
+            words="true if clients may change functions; then a client can disturb a failover",
         ),
         PropertyDefinition(
             name="user",
