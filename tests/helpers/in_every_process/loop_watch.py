@@ -15,6 +15,7 @@ import logging
 import os
 import subprocess
 import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable
@@ -95,14 +96,13 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         _waits(f"the disk of {arguments[0]}")
 
 
-class _Collections:
-    """Adds up the time of the garbage collector. In a test process, it belongs to the objects of other tests."""
+class _Collections(threading.local):
+    """Adds up the time of the garbage collector in each thread. In a test process, other tests have caused it."""
 
     total_s = 0.0
 
     def __call__(self, phase: str, _: object) -> None:
-        if asyncio._get_running_loop() is not None:
-            self.total_s += time.thread_time() * (1 if phase == "stop" else -1)
+        self.total_s += time.thread_time() * (1 if phase == "stop" else -1)
 
 
 _RUN_CALLBACK = asyncio.Handle._run

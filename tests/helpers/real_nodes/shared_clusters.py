@@ -63,10 +63,13 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
             SHARED.failures_before = item.session.testsfailed
 
 
-@pytest.hookimpl(trylast=True)
-def pytest_sessionfinish() -> None:
-    """Remove the cluster after an interrupt, too."""
-    SHARED.close()
+@pytest.hookimpl(wrapper=True)
+def pytest_sessionfinish() -> Generator[None]:
+    """Remove the cluster after an interrupt, too, and also if the end of a fixture fails then."""
+    try:
+        yield
+    finally:
+        SHARED.close()
 
 
 @pytest.fixture(scope="module")

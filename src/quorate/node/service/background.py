@@ -75,7 +75,7 @@ class BackgroundTasks:
     ) -> None:
         def keys_asked() -> None:
             decisions.wait_for_keys(known=True)
-            run_loop.step()
+            run_loop.step_soon()
 
         self._context = context
         self._api = api

@@ -126,6 +126,14 @@ class RunLoop:
         elif self._timer is None:
             self._set_timer()
 
+    def step_soon(self) -> None:
+        """Take a step in an essential task. Supervised tasks use this, because they would hide an error of the step."""
+
+        async def step() -> None:
+            self.step()
+
+        self.spawn(step())
+
     def step(self) -> None:
         """Make all decisions that are due, and execute their outputs."""
         if self._tasks is None or self._stepping:

@@ -146,7 +146,7 @@ class Service:
 
     def _links_up(self) -> None:
         self.decisions.membership.links_up = True
-        self._run_loop.step()
+        self._run_loop.step_soon()
 
     async def run(self) -> None:
         """Run the service until this process is told to end, or the connection to the sentinel breaks."""
