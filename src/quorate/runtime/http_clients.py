@@ -7,6 +7,7 @@ slowly, so a process that seldom sends a request imports this module late.
 from __future__ import annotations
 
 import contextlib
+import importlib
 import ssl
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextvars import ContextVar
@@ -16,6 +17,10 @@ from typing import Any, Final
 import httpx2
 
 from quorate.runtime.clock import boot_time_s
+
+# httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
+# fails in Python 3.11 if another thread does the same. Here, the lock of this module keeps other threads out.
+importlib.import_module("httpcore2")
 
 Options = tuple[tuple[int, int, int], ...]
 _end_s: Final = ContextVar[float | None]("end_s", default=None)

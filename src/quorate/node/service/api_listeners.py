@@ -201,9 +201,9 @@ def _load_server() -> tuple[type[ApiServer], type[TlsPaths], type[EventBus]]:
 
     The import takes about 0.3 s and must not delay the node's own work.
     """
+    _load_forwarder()  # before starlette, which shares a library with `runtime.http_clients`
     from quorate.api.identity import TlsPaths
     from quorate.api.server import ApiServer
     from quorate.control.events.stream import EventBus
 
-    load_library()  # the first caller with a certificate needs it in the event loop
     return ApiServer, TlsPaths, EventBus
