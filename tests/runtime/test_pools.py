@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+from quorate.runtime.disk_work import DiskWork
 from quorate.runtime.threads import Abandoned, Pool, belonging_to, in_thread, stop_if_abandoned
 
 
@@ -51,6 +52,21 @@ async def test_abandoned_work_keeps_its_place_until_it_has_ended() -> None:
     await turns()
     release.set()
     assert await later == [True]
+
+
+@pytest.mark.parametrize("rounds", range(6))
+async def test_work_on_a_disk_that_has_just_ended_does_not_hide_a_cancellation(rounds: int) -> None:
+    """Otherwise the task would go on, and the service would wait for it when it stops."""
+    before = set(threading.enumerate())
+    task = asyncio.create_task(DiskWork("the disk", 100).run(int))
+    await asyncio.sleep(0)
+    for thread in set(threading.enumerate()) - before:
+        thread.join()
+    for _ in range(rounds):
+        await asyncio.sleep(0)
+    was_running = task.cancel()
+    await asyncio.wait([task])
+    assert task.cancelled() == was_running
 
 
 async def test_error_of_the_work_frees_its_place() -> None:

@@ -36,6 +36,7 @@ class DiskWork:
             raise DiskNotResponding(f"{self._name} does not answer")
         self._busy = done = start_thread(work, self._name, daemon=True)
         try:
-            return await asyncio.wait_for(asyncio.shield(done), self._limit_s)
+            async with asyncio.timeout(self._limit_s):  # `wait_for` of Python 3.11 can hide a cancellation
+                return await asyncio.shield(done)
         except TimeoutError as late:
             raise DiskNotResponding(f"{self._name} has not answered for {self._limit_s:g} s") from late
