@@ -19,7 +19,7 @@ class LineLimit:
         """For each kind: when its present period began, and how many lines it has caused since then."""
 
     def admit(self, kind: Hashable, now_s: float) -> dict[str, int] | None:
-        """Count a line. Return None if it must be left out, otherwise the fields to add to it.
+        """Count a log line. Return the extra fields for this line, or None if it is over the limit.
 
         The first line of a period has the field `left_out`, if lines of the previous period were left out.
         """

@@ -21,8 +21,8 @@ class PathUse(enum.Enum):
     """Root executes the file, or does what the file says. The host calls neither `prepare` nor `online` if others can
     change the file or a folder above it."""
     ROOT_PASSES_ON = "root_passes_on"
-    """Root reads or writes there by name, or gives the name to a program with all rights. The host calls neither
-    `prepare` nor `online` if others can change a folder above the path. Files inside may belong to anybody."""
+    """Root opens the path and follows links, or passes it to a program that runs as root. The resource does not
+    start if another user can change a folder above the path. Files inside may belong to anybody."""
     ROOT_OPENS = "root_opens"
     """Root reads or writes there, but follows no link of an ordinary user. `context.mounts` opens devices in this way.
     Python's `open` does not: for it, declare ROOT_PASSES_ON."""

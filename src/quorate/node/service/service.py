@@ -202,7 +202,7 @@ def main() -> int:
                 "service start", detail=problem.what, code=problem.code, where=problem.where, remedy=problem.remedy
             )
         return 4
-    # After each system call, the event loop waits so long for a thread that computes. Python's default is 5 ms.
+    # A busy thread delays the event loop by this time after each system call. Python's default is 5 ms.
     sys.setswitchinterval(0.0002)
     gc.freeze()  # later garbage collections check only newer objects, so they are quick
     with contextlib.suppress(asyncio.CancelledError):

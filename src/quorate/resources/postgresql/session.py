@@ -28,7 +28,7 @@ class QueryFailed(Exception):
 
 
 class QueryRefused(QueryFailed):
-    """The server runs, but has refused the login or the question, or has not proved who it is. Waiting rarely helps."""
+    """The server runs, but it refused the login or the query, or its identity is wrong. A retry rarely helps."""
 
 
 class Session:

@@ -30,9 +30,9 @@ SECURED: Final = "quorate.secured"
 NO_STATE: Final = "Function not found"
 """A part of the refusal of a server whose data have no identity."""
 FOREIGN_STATE: Final = "script with write flag"
-"""A part of the refusal if an ordinary function has the name of the cluster's function."""
+"""Redis has these words in its error if a client has replaced the cluster's function with one that may write."""
 IDENTITY: Final = "appendonlydir/quorate.identity"
-"""The file that names the data if their state is lost. In this folder, it is moved and deleted with them."""
+"""The file with the identity of the data, in case the function is lost. It is moved and deleted with the data."""
 NOTE_IDENTITY: Final = f'cd "$1" && echo "$2" >{IDENTITY}.new && mv {IDENTITY}.new {IDENTITY}'
 
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'

@@ -96,10 +96,8 @@ def lost_state(details: str, known: RedisState | None, noted: str) -> RedisState
     `known` is the last state since the start of the server. `noted` is the identity that is noted beside the data.
     """
     state = read_state(f"{known.data if known else noted} 0 0\n{details}")
-    if state is None or (
-        state.is_replica and not state.is_on_disk
-    ):  # a copy that fails leaves the server so, and empty
-        return None
+    if state is None or (state.is_replica and not state.is_on_disk):
+        return None  # after a failed copy, a replica is in this state and has no data
     if known is not None and known.stream == state.stream:
         return replace(state, is_lost=True, generation=known.generation, mark=known.mark)
     return replace(state, is_lost=True) if known is not None or "keys=" in details else None

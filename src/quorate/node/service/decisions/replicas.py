@@ -266,7 +266,7 @@ class Replicas:
             number=state.number,
             data=data,
             position=state.position,
-            # A type that acknowledges changes early also loses the newest ones when its node loses power.
+            # Some types acknowledge a change before it is safe. After a power loss, their position can be lower.
             highest=highest if spec.keeps_acknowledged_changes else state.position,
             complete=state.complete,
             has_data=state.complete or state.has_data,
