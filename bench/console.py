@@ -24,7 +24,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from figures import exit_status, report
-from quorate.api.server import ApiServer, ConsoleSocket
+from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import group_offline, group_online
 from quorate.web.signing_in import COOKIE

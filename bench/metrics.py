@@ -21,8 +21,8 @@ from in_memory.node_in_memory import faces_world, issue_client_certificate
 
 from console import GROUPS, NODES, fill
 from figures import exit_status, report
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.core.network.paths import PathState
 from quorate.node.config.paths import FilePaths
 

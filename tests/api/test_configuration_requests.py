@@ -8,7 +8,7 @@ from pathlib import Path
 import httpx2
 from in_memory.node_in_memory import faces_world
 
-from quorate.api.server import ApiServer
+from quorate.api.listeners.server import ApiServer
 
 
 async def test_files_that_change_the_same_group_at_the_same_time_are_applied_one_after_the_other(

@@ -15,7 +15,7 @@ from servers.rest_server import rest_server
 from quorate.adapters.etcd import peers
 from quorate.api.app import ASK_LIMIT_S
 from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CONNECT_LIMIT_S, CertificateFiles, Forwarder
-from quorate.api.identity import TlsPaths, server_context
+from quorate.api.listeners.identity import TlsPaths, server_context
 from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.timings import PROFILES

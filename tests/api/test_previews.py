@@ -10,8 +10,8 @@ import pytest
 from in_memory.commands_run import Command, make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
+from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
-from quorate.api.server import ApiServer
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
 from quorate.control.groups import group as groups

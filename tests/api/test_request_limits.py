@@ -18,7 +18,7 @@ from uvicorn.server import ServerState
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.identity import CallerProtocol
+from quorate.api.listeners.identity import CallerProtocol
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES
 from quorate.web.app import Console
 from quorate.web.protection import MAX_FORM_BYTES

@@ -12,9 +12,9 @@ from in_memory.node_in_memory import NodeInMemory
 from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
 
 from quorate.api import text_views
-from quorate.api.identity import TlsPaths
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
-from quorate.api.server import ApiServer
 from quorate.control.nodes.pause_drain_stop import answer_unrecorded_stop
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys

@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 from servers.rest_server import LIMIT_S, Rest, read_events, rest_server
 
-from quorate.api import identity, server
-from quorate.api.console_door import ConsoleDoor
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
-from quorate.api.strangers import (
+from quorate.api.listeners import identity, server
+from quorate.api.listeners.console_proxy import ConsoleProxy
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
+from quorate.api.listeners.unidentified_connections import (
     MAX_UNIDENTIFIED,
     MAX_UNIDENTIFIED_PER_SOURCE,
     UnidentifiedConnections,
@@ -50,7 +50,7 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
 
 
 async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorate.api.strangers.HANDSHAKE_LIMIT_S", 0.1)
+    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 0.1)
     another = ApiServer()
     await another.start(rest.world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(rest.pki))
     reader, writer = await asyncio.open_connection("127.0.0.1", another.ports[0])
@@ -81,7 +81,7 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a service."""
     tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA)
-    door, paths = ConsoleDoor(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
+    door, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = rest.port if listener == "API" else free.getsockname()[1]
     if listener == "console":
@@ -200,7 +200,7 @@ async def test_address_that_cannot_be_served_is_reported_and_the_others_are_serv
 async def test_port_in_use_is_served_after_the_other_program_has_ended(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.server.LISTEN_AGAIN_S", 0.01)
+    monkeypatch.setattr("quorate.api.listeners.server.LISTEN_AGAIN_S", 0.01)
     server, taken = ApiServer(), socket.create_server(("127.0.0.1", 0))
     port = taken.getsockname()[1]
     problems = await server.start(rest.world, None, [("127.0.0.1", port)], TlsPaths.in_folder(rest.pki))

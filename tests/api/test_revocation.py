@@ -12,8 +12,8 @@ import pytest
 from servers.rest_server import Rest, codes, rest_server
 
 from quorate.adapters import pki
+from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
-from quorate.api.server import ApiServer, ConsoleSocket
 from quorate.api.sign_in import MAX_LINKS
 from quorate.control.cluster.users import revoke_user
 from quorate.control.execution.caller_types import context_for

@@ -11,7 +11,7 @@ import pytest
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from servers.rest_server import codes
 
-from quorate.api.server import ApiServer
+from quorate.api.listeners.server import ApiServer
 from quorate.model.change_id import make_change_id
 
 APP = {"command_line": "/bin/sleep 9", "user": "root"}

@@ -25,8 +25,8 @@ from quorate.adapters import pki
 from quorate.adapters.profiles import Profile, load_profiles, write_profile
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.certificates import read_certificate
 from quorate.client import NoConnection, open_cluster
 from quorate.control.cluster.users import MAX_CERTIFICATES

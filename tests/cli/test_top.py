@@ -14,7 +14,7 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 from textual.pilot import Pilot
 
-from quorate.api.server import ApiServer
+from quorate.api.listeners.server import ApiServer
 from quorate.cli.top.app import Top
 from quorate.model import keys
 from quorate.model.membership import MemberRecord

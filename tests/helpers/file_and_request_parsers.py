@@ -28,8 +28,8 @@ from quorate.adapters.fencing import MAX_OUTPUT_BYTES, end_of_output
 from quorate.adapters.quorum_storage.object_bucket import _describe_error
 from quorate.adapters.quorum_storage.witness_credentials import read_credentials
 from quorate.api.app import build_app
-from quorate.api.configuration_input import read_configuration
 from quorate.api.forwarding import Forwarder
+from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.text_views import accepted_width
 from quorate.cli.secret_files import read_secret
 from quorate.control.backup.restore_selection import BackupContents

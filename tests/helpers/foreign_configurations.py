@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 from typing import NamedTuple
 
-from quorate.api.configuration_input import read_configuration
+from quorate.api.handlers.configuration_input import read_configuration
 from quorate.cli.commands.importing import manifest_or_reason
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.importers.report import Imported

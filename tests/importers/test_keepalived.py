@@ -9,7 +9,7 @@ import uuid
 import pytest
 from foreign_configurations import Result
 
-from quorate.api.configuration_input import read_configuration
+from quorate.api.handlers.configuration_input import read_configuration
 from quorate.importers.keepalived import import_keepalived
 from quorate.model.problems import Refused
 from quorate.model.resources.health_check import CommandCheck, read_health_check

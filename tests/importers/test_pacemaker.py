@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from foreign_configurations import USUAL_CIB, cib, clone, from_pacemaker, installed_type, primitive, values
 
-from quorate.api.configuration_input import read_configuration
+from quorate.api.handlers.configuration_input import read_configuration
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.model.problems import Refused
 

@@ -22,7 +22,7 @@ from playwright.async_api import Browser, Locator, Page, ViewportSize, async_pla
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.passwords import hash_password
-from quorate.api.server import ApiServer, ConsoleSocket
+from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import end_session, set_password
 from quorate.control.groups.group import group_online
 from quorate.model import keys

@@ -11,7 +11,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.api.server import ApiServer, ConsoleSocket
+from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import delete_group, group_offline, group_online
 from quorate.model import keys

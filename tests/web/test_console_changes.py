@@ -11,8 +11,8 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import OWN, PASSWORD, Browser, browser
 from in_memory.node_in_memory import NodeInMemory, node_spec
 
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.execution.list_part import ListPart
 from quorate.control.execution.secret_values import decrypt_secrets

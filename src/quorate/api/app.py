@@ -25,7 +25,7 @@ from quorate.api.caller_limits import CallerLimits, Departure
 from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds
 from quorate.api.metrics import CONTENT_TYPE, write_metrics
-from quorate.api.openapi import openapi
+from quorate.api.openapi.document import openapi
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
     EVENT_PARAMETERS,

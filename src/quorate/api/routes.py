@@ -6,20 +6,6 @@ import functools
 from collections.abc import Awaitable, Callable
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
-from quorate.api import (
-    backup_handlers,
-    can_run_handlers,
-    configuration_handlers,
-    drill_handlers,
-    group_handlers,
-    handlers,
-    joining_handlers,
-    node_handlers,
-    path_handlers,
-    support_handlers,
-    user_handlers,
-    validation_handlers,
-)
 from quorate.api.call import (
     CHANGE_PARAMETERS,
     PART_PARAMETERS,
@@ -30,7 +16,21 @@ from quorate.api.call import (
     change_by,
     node_of,
 )
-from quorate.api.several_changes import make_several_changes
+from quorate.api.handlers import (
+    backup_handlers,
+    can_run_handlers,
+    cluster_handlers,
+    configuration_handlers,
+    drill_handlers,
+    group_handlers,
+    joining_handlers,
+    node_handlers,
+    path_handlers,
+    support_handlers,
+    user_handlers,
+    validation_handlers,
+)
+from quorate.api.handlers.several_changes import make_several_changes
 from quorate.control.cluster import (
     alert_receivers,
     certificate,
@@ -157,7 +157,7 @@ def _administrator_route(method: str, path: str, handler: Handler, *query: str) 
 SIGN_IN_LINK_PATH: Final = "/v1/sign-in-link"
 
 _SINGLE_ROUTES: Final = (
-    _read_route("/v1/me", handlers.who_am_i),
+    _read_route("/v1/me", cluster_handlers.who_am_i),
     Route("POST", "/v1/me/certificate", Role.VIEWER, user_handlers.renew_own_certificate),
     _public_route("GET", "/v1/keys", node_handlers.shared_keys),
     Route("GET", "/v1/users", Role.ADMINISTRATOR, answer_of(users.list_users)),
@@ -168,12 +168,12 @@ _SINGLE_ROUTES: Final = (
     Route("POST", SIGN_IN_LINK_PATH, Role.VIEWER, user_handlers.make_sign_in_link),
     _administrator_route("POST", "/v1/users/{name}/revoke", user_handlers.revoke_user),
     _read_route("/v1/cluster", answer_in_thread(status.cluster_status)),
-    _administrator_route("PATCH", "/v1/cluster", handlers.change_cluster),
+    _administrator_route("PATCH", "/v1/cluster", cluster_handlers.change_cluster),
     _operator_route("/v1/cluster/resume-failover", change_by(cluster.resume_failover)),
     _operator_route("/v1/cluster/maintenance", change_by(maintenance.maintain_cluster)),
     _administrator_route("POST", "/v1/cluster/rename", change_by(cluster.rename_cluster)),
     _read_route("/v1/cluster/certificate", answer_of(certificate.show_certificate)),
-    _administrator_route("PUT", "/v1/cluster/certificate", handlers.use_given_certificate),
+    _administrator_route("PUT", "/v1/cluster/certificate", cluster_handlers.use_given_certificate),
     _administrator_route("DELETE", "/v1/cluster/certificate", change_by(certificate.use_own_certificate)),
     _administrator_route("POST", "/v1/cluster/upgrade-level", change_by(cluster.upgrade_level)),
     _administrator_route(
@@ -211,8 +211,8 @@ _SINGLE_ROUTES: Final = (
         configuration_handlers.compare_file,
         max_body_bytes=MAX_CONFIGURATION_BYTES,
     ),
-    _administrator_route("POST", "/v1/cluster/stop", handlers.stop_cluster),
-    _administrator_route("POST", "/v1/cluster/destroy", handlers.destroy_cluster),
+    _administrator_route("POST", "/v1/cluster/stop", cluster_handlers.stop_cluster),
+    _administrator_route("POST", "/v1/cluster/destroy", cluster_handlers.destroy_cluster),
     _read_route("/v1/nodes", answer_of(objects.list_nodes)),
     _read_route("/v1/nodes/{name}", answer_of(objects.show_node)),
     _read_route("/v1/forecast", answer_of(forecast.forecast)),
@@ -250,7 +250,7 @@ _SINGLE_ROUTES: Final = (
     ),
     _administrator_route("POST", "/v1/nodes/{name}/evict", node_handlers.evict_node),
     _read_route("/v1/fence", answer_of(fence_devices.list_devices)),
-    _administrator_route("POST", "/v1/fence", handlers.create_device),
+    _administrator_route("POST", "/v1/fence", cluster_handlers.create_device),
     _read_route("/v1/fence/{name}", answer_of(fence_devices.show_device)),
     _administrator_route("PATCH", "/v1/fence/{name}", change_by(fence_devices.change_device)),
     _administrator_route("DELETE", "/v1/fence/{name}", change_by(fence_devices.delete_device)),
@@ -326,13 +326,13 @@ _SINGLE_ROUTES: Final = (
     _administrator_route(
         "POST", "/v1/resources/{name}/remove-dependency", change_by(dependency_changes.remove_dependency)
     ),
-    _read_route("/v1/resources/{name}/can-depend", handlers.can_depend, "on"),
+    _read_route("/v1/resources/{name}/can-depend", cluster_handlers.can_depend, "on"),
     _read_route("/v1/resources/{name}/impact", answer_of(dependency_changes.show_impact)),
     _administrator_route("POST", "/v1/resources/{name}/group", change_by(move_resource.move_to_group)),
     _administrator_route("POST", "/v1/resources/{name}/copy", change_by(copy_resource.copy_resource)),
     _read_route("/v1/resources/{name}/checkpoints", answer_of(checkpoints.list_checkpoints)),
     _administrator_route("POST", "/v1/resources/{name}/checkpoints", change_by(checkpoints.add_checkpoint)),
-    _administrator_route("DELETE", "/v1/resources/{name}/checkpoints", handlers.remove_checkpoint, "path"),
+    _administrator_route("DELETE", "/v1/resources/{name}/checkpoints", cluster_handlers.remove_checkpoint, "path"),
     _operator_route(
         "/v1/resources/{name}/online",
         change_by(resource.resource_online, lambda _, done: wait.resource_online(done.id), steady=True),
@@ -348,11 +348,11 @@ _SINGLE_ROUTES: Final = (
         change_by(resource.resource_fail, lambda _, done: wait.resource_failed(done.id, done.operation)),
     ),
     _operator_route("/v1/resources/{name}/maintenance", group_handlers.maintain_resource),
-    _read_route("/v1/properties", handlers.list_properties, "kind", "object"),
+    _read_route("/v1/properties", cluster_handlers.list_properties, "kind", "object"),
     _administrator_route("PATCH", "/v1/properties", group_handlers.set_properties, "ignore_agent"),
     _read_route("/v1/quorum", answer_of(quorum.show_quorum)),
-    _read_route("/v1/quorum/would-hold", handlers.would_hold, "without"),
-    _administrator_route("PATCH", "/v1/quorum", handlers.set_quorum),
+    _read_route("/v1/quorum/would-hold", cluster_handlers.would_hold, "without"),
+    _administrator_route("PATCH", "/v1/quorum", cluster_handlers.set_quorum),
     _read_route("/v1/networks", answer_of(network_views.list_networks)),
     _read_route("/v1/networks/{name}", answer_of(network_views.show_network)),
     _administrator_route("PATCH", "/v1/networks/{name}", change_by(networks.change_network)),
@@ -372,13 +372,13 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/interfaces", answer_of(network_views.list_interfaces)),
     _read_route("/v1/interfaces/{name}", answer_of(network_views.show_interface)),
     _administrator_route("PATCH", "/v1/interfaces/{name}", change_by(networks.change_interface)),
-    _read_route("/v1/incidents", handlers.list_incidents, "group", "after", "limit"),
+    _read_route("/v1/incidents", cluster_handlers.list_incidents, "group", "after", "limit"),
     _read_route("/v1/incidents/{name}", answer_of(incidents.show_incident)),
     _operator_route("/v1/incidents/{name}/notes", change_by(incident_notes.add_note)),
     _read_route("/v1/drills", answer_of(drills.list_drills)),
     _administrator_route("POST", "/v1/drills", drill_handlers.start_drill),
     _administrator_route("POST", "/v1/drills/{name}/stop", change_by(drills.stop_drill)),
-    _read_route("/v1/availability", handlers.list_availability, "month"),
+    _read_route("/v1/availability", cluster_handlers.list_availability, "month"),
     _read_route("/v1/operations", answer_of(operations.list_operations)),
     _operator_route("/v1/operations/{name}/cancel", change_by(operations.cancel_operation)),
     _read_route("/v1/history", backup_handlers.list_history, "object", "after", "limit"),

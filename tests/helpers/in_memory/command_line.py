@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from click.testing import CliRunner, Result
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.api.server import ApiServer
+from quorate.api.listeners.server import ApiServer
 from quorate.cli.main import main
 
 T = TypeVar("T")

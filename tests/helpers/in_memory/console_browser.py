@@ -17,8 +17,8 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from starlette.types import ASGIApp
 
 from quorate.adapters.passwords import hash_password
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer, ConsoleSocket
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.cluster.sessions import set_password
 from quorate.control.groups.group import group_online

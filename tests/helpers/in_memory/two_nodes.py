@@ -16,8 +16,8 @@ from in_memory.node_in_memory import NodeInMemory, issue_client_certificate
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.profiles import Profile, write_profile
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.group_state import is_in_desired_state
 from quorate.model import keys

@@ -15,8 +15,8 @@ from typing import Any
 import httpx2
 from in_memory.node_in_memory import NodeInMemory, faces_world, issue_client_certificate
 
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.files import key_names
 from quorate.node.config.paths import FilePaths
 

@@ -11,7 +11,7 @@ import pytest
 from in_memory.node_in_memory import make_pki, node_spec
 
 from quorate.adapters import pki
-from quorate.api.identity import TlsPaths, server_context
+from quorate.api.listeners.identity import TlsPaths, server_context
 from quorate.files import key_names
 from quorate.model.shared_keys import NodeKeys
 from quorate.node.config.paths import FilePaths

@@ -12,8 +12,8 @@ from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext, logged
 
 from quorate.adapters import pki
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.certificates import read_certificate
 from quorate.files import key_names
 from quorate.model.base import replace

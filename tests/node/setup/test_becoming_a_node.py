@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.joining import enrol
 from quorate.control.execution.executor import execute, new_change_context

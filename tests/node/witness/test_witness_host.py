@@ -16,9 +16,9 @@ import pytest
 from in_memory.node_in_memory import faces_world, make_pki
 
 from quorate.adapters import pki
-from quorate.api.identity import TlsPaths
-from quorate.api.server import ApiServer
-from quorate.api.strangers import MAX_UNIDENTIFIED_PER_SOURCE
+from quorate.api.listeners.identity import TlsPaths
+from quorate.api.listeners.server import ApiServer
+from quorate.api.listeners.unidentified_connections import MAX_UNIDENTIFIED_PER_SOURCE
 from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.core.quorum.member_age import ANSWER_LIMIT_S, OlderLog, StartLater
@@ -98,7 +98,7 @@ async def ended(reader: asyncio.StreamReader) -> None:
 async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.strangers.HANDSHAKE_LIMIT_S", 0.1)
+    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 0.1)
     async with connections(joined(tmp_path), 1) as (reader,):
         await ended(reader)
 
@@ -106,7 +106,7 @@ async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
 async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.strangers.HANDSHAKE_LIMIT_S", 60.0)
+    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S", 60.0)
     async with connections(joined(tmp_path), MAX_UNIDENTIFIED_PER_SOURCE + 1) as readers:
         await ended(readers[0])
         assert not any(reader.at_eof() for reader in readers[1:])

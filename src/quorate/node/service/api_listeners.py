@@ -27,10 +27,10 @@ from quorate.schema.cluster import KeysAnswer
 from quorate.wire.sentinel_channel import RunConsole
 
 if TYPE_CHECKING:
-    from quorate.api.console_door import ConsoleDoor
     from quorate.api.forwarding import Forwarder
-    from quorate.api.identity import TlsPaths
-    from quorate.api.server import ApiServer, ConsoleSocket
+    from quorate.api.listeners.console_proxy import ConsoleProxy
+    from quorate.api.listeners.identity import TlsPaths
+    from quorate.api.listeners.server import ApiServer, ConsoleSocket
     from quorate.control.events.stream import EventBus
 
 START_LIMIT_S: Final = 0.5
@@ -49,7 +49,7 @@ class ApiListeners:
         self._api = api
         self._server: ApiServer | None = None
         self._forwarder: Forwarder | None = None
-        self._door: ConsoleDoor | None = None
+        self._console_proxy: ConsoleProxy | None = None
         """Passes browsers on to the web console. None if this node has no console."""
         self._own_addresses = set[str]()
         """The addresses of this node at which it listens. Empty until the API has started."""
@@ -77,14 +77,14 @@ class ApiListeners:
         console = await in_thread(_load_console, context)
         own_socket = console[1] if console is not None else None
         _log_problems(await self._server.start(api, context.file_paths.service_socket, tcp, tls, own_socket))
-        self._own_addresses, self._door = addresses, console[0] if console is not None else None
-        await self._open_door(addresses, "node")
+        self._own_addresses, self._console_proxy = addresses, console[0] if console is not None else None
+        await self._open_console(addresses, "node")
         self._listen_at_new_addresses()
         await self._listen_for_cluster()
 
     def console_problem(self) -> Problem | None:
         """Return a problem if the web console did not start for the last browser."""
-        if self._door is None or not self._door.start_has_failed:
+        if self._console_proxy is None or not self._console_proxy.start_has_failed:
             return None
         node, file = self._context.own_spec().name, self._context.file_paths.log / "console.log"
         return warning("console_not_started", where=f"node.{node}", node=node, log=file)
@@ -103,16 +103,18 @@ class ApiListeners:
             await self._server.listen_for_cluster(endpoints, paths.cluster_certificate, paths.cluster_key)
         except OSError as problem:
             log.warning("api listener", detail=f"this node cannot listen at the cluster's address: {problem}")
-        await self._open_door(self._cluster_addresses, "cluster")
+        await self._open_console(self._cluster_addresses, "cluster")
 
-    async def _open_door(self, addresses: Iterable[str], certificate: str) -> None:
+    async def _open_console(self, addresses: Iterable[str], certificate: str) -> None:
         """Let browsers reach the web console at these addresses, and show them this certificate."""
         folder, port = self._context.file_paths.pki, self._context.settings.console_port
-        if self._door is None:
+        if self._console_proxy is None:
             return
         for address in sorted(addresses):
             try:
-                await self._door.listen((address, port), folder / f"{certificate}.pem", folder / f"{certificate}.key")
+                await self._console_proxy.listen(
+                    (address, port), folder / f"{certificate}.pem", folder / f"{certificate}.key"
+                )
             except OSError as problem:
                 log.warning("api listener", detail=f"the web console cannot use {address} port {port}: {problem}")
 
@@ -120,8 +122,8 @@ class ApiListeners:
         """Close the event stream and the listeners."""
         if self._api.event_bus is not None:
             self._api.event_bus.close()
-        if self._door is not None:
-            await self._door.stop()
+        if self._console_proxy is not None:
+            await self._console_proxy.stop()
         if self._server is not None:
             await self._server.stop()
 
@@ -142,7 +144,7 @@ class ApiListeners:
     async def _listen(self, addresses: list[str]) -> None:
         assert self._server is not None
         _log_problems(await self._server.listen([(one, self._context.settings.api_port) for one in addresses]))
-        await self._open_door(addresses, "node")
+        await self._open_console(addresses, "node")
 
     def certificate_renewed(self) -> None:
         """Use this node's new certificate for new connections. etcd reads the certificate again for each connection."""
@@ -153,7 +155,7 @@ class ApiListeners:
             )
         if self._server is not None:
             self._server.certificate_renewed()
-            self._run_loop.supervise("API", lambda: self._open_door(self._own_addresses, "node"))
+            self._run_loop.supervise("API", lambda: self._open_console(self._own_addresses, "node"))
 
     async def ask_keys(self, node: NodeSpec) -> KeysAnswer | None:
         """Ask another node for the shared keys. This also works before the API of this node has started.
@@ -176,16 +178,16 @@ def _log_problems(problems: Iterable[Problem]) -> None:
         log.warning("api listener", detail=problem.what, code=problem.code, where=problem.where, remedy=problem.remedy)
 
 
-def _load_console(context: NodeContext) -> tuple[ConsoleDoor, ConsoleSocket] | None:
+def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | None:
     """Return what the service needs for the web console, or None if this node has no console."""
-    from quorate.api.console_door import ConsoleDoor
-    from quorate.api.server import ConsoleSocket
+    from quorate.api.listeners.console_proxy import ConsoleProxy
+    from quorate.api.listeners.server import ConsoleSocket
 
     if not context.settings.console_port:
         return None
     paths, (user_id, _) = context.file_paths, console_ids()
-    door = ConsoleDoor(paths.console_socket, user_id, lambda: context.send_to_sentinel(RunConsole()))
-    return door, ConsoleSocket(paths.console_service_socket, user_id)
+    proxy = ConsoleProxy(paths.console_socket, user_id, lambda: context.send_to_sentinel(RunConsole()))
+    return proxy, ConsoleSocket(paths.console_service_socket, user_id)
 
 
 def _load_forwarder() -> type[Forwarder]:
@@ -202,8 +204,8 @@ def _load_server() -> tuple[type[ApiServer], type[TlsPaths], type[EventBus]]:
     The import takes about 0.3 s and must not delay the node's own work.
     """
     _load_forwarder()  # before starlette, which shares a library with `runtime.http_clients`
-    from quorate.api.identity import TlsPaths
-    from quorate.api.server import ApiServer
+    from quorate.api.listeners.identity import TlsPaths
+    from quorate.api.listeners.server import ApiServer
     from quorate.control.events.stream import EventBus
 
     return ApiServer, TlsPaths, EventBus

@@ -23,7 +23,7 @@ from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
-from quorate.api.strangers import (
+from quorate.api.listeners.unidentified_connections import (
     UnidentifiedConnections,
     end_at_once,
     serve_tls,
@@ -264,11 +264,11 @@ class WitnessedCluster:
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         answer = head.encode() + b"Connection: close\r\n\r\n" + body
 
-        strangers, answering = UnidentifiedConnections(self._node_addresses), set[asyncio.StreamWriter]()
+        unidentified, answering = UnidentifiedConnections(self._node_addresses), set[asyncio.StreamWriter]()
 
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             answering.add(writer)
-            strangers.identified(writer.get_extra_info("socket").fileno())
+            unidentified.identified(writer.get_extra_info("socket").fileno())
             if writer.get_extra_info("peername")[0] != self._record.address:  # not `quorate witness list`
                 self._needed_at = self._needed_at or asyncio.get_running_loop().time()
             with contextlib.suppress(OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
@@ -286,7 +286,7 @@ class WitnessedCluster:
         context.load_cert_chain(self._tls.certificate, self._tls.key)
         server: asyncio.Server | None = None
         try:
-            listener = tcp_listener(self._record.address, self._record.peer_port, strangers)
+            listener = tcp_listener(self._record.address, self._record.peer_port, unidentified)
             server = await serve_tls(listener, context, with_streams(serve))
         except OSError as problem:  # the next server tries to listen again
             self._log_once(f"cannot listen on {self._record.address}:{self._record.peer_port}: {problem}")
@@ -297,7 +297,7 @@ class WitnessedCluster:
                 server.close()
                 for writer in answering:
                     end_at_once(writer)  # the server forgets its open connections when it closes
-                await strangers.end_all()
+                await unidentified.end_all()
 
     def _node_addresses(self) -> set[str]:
         return {address for node in self._record.nodes for address in (node.fabric_address, *node.addresses.values())}

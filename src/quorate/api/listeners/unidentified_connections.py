@@ -80,7 +80,7 @@ class UnidentifiedConnections:
 class CountingListener(socket.socket):
     """A listening socket that counts each connection before TLS takes memory for it."""
 
-    strangers: UnidentifiedConnections | None = None
+    unidentified: UnidentifiedConnections | None = None
 
     @override
     def listen(self, backlog: int = ACCEPT_QUEUE, /) -> None:
@@ -96,13 +96,13 @@ class CountingListener(socket.socket):
     def accept(self) -> tuple[socket.socket, Any]:
         """Accept a connection and count it."""
         connection, source = super().accept()
-        if self.strangers is not None:
-            self.strangers.accepted(connection, source[0])
+        if self.unidentified is not None:
+            self.unidentified.accepted(connection, source[0])
         return connection, source
 
 
 def tcp_listener(
-    host: str, port: int, strangers: UnidentifiedConnections, *, before_address_exists: bool = False
+    host: str, port: int, unidentified: UnidentifiedConnections, *, before_address_exists: bool = False
 ) -> socket.socket:
     """Return a listening socket that counts connections without a certificate.
 
@@ -113,7 +113,7 @@ def tcp_listener(
     # The socket is made with the name of its protocol, because otherwise asyncio does not send small packets at once.
     # Each answer would then take 40 ms longer.
     listener = CountingListener(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
-    listener.strangers = strangers
+    listener.unidentified = unidentified
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if before_address_exists:
@@ -133,7 +133,7 @@ class _TlsConnection(SSLProtocol):
     """The TLS of one connection, which frees its memory when the connection ends.
 
     In asyncio's own servers, an error and the objects of its connection refer to each other. They keep 300 KiB until
-    the garbage collector runs, and strangers can make such connections faster than that.
+    the garbage collector runs, and unknown callers can make such connections faster than that.
     """
 
     max_size = 1 << 15

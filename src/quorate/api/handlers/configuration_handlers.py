@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quorate.api.call import Call, Command, NoInput
-from quorate.api.can_run_handlers import objections_of_nodes
-from quorate.api.configuration_input import read_configuration
+from quorate.api.handlers.can_run_handlers import objections_of_nodes
+from quorate.api.handlers.configuration_input import read_configuration
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
 from quorate.control.configuration.commands import FileInput
 from quorate.control.configuration.present import present_configuration, secret_notes

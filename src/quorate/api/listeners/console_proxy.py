@@ -16,8 +16,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.api.identity import user_of
-from quorate.api.strangers import (
+from quorate.api.listeners.identity import user_of
+from quorate.api.listeners.unidentified_connections import (
     UnidentifiedConnections,
     end_at_once,
     serve_tls,
@@ -49,7 +49,7 @@ class _Passed(MutableState, eq=False):
     active_s: float
 
 
-class ConsoleDoor:
+class ConsoleProxy:
     """Listens for browsers, and passes their connections on to the console."""
 
     def __init__(self, console: Path, user_id: int, start_console: Callable[[], None]) -> None:

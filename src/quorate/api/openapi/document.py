@@ -9,8 +9,8 @@ from typing import Any, Final
 import msgspec
 
 from quorate.api.call import NoInput
-from quorate.api.field_descriptions import field_descriptions, plain
-from quorate.api.openapi_texts import ABOUT, ANSWERS, EXAMPLES, TAGS, tag_of
+from quorate.api.openapi.field_descriptions import field_descriptions, plain
+from quorate.api.openapi.texts import ABOUT, ANSWERS, EXAMPLES, TAGS, tag_of
 from quorate.api.query_parameters import QUERY_PARAMETERS
 from quorate.api.routes import EVENT_PARAMETERS, EVENTS_PATH, ROUTES, Route
 from quorate.control.execution.access import Role

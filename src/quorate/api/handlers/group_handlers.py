@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from quorate.api.call import Call, NoInput, always_met, one_change
-from quorate.api.can_run_handlers import objections_of_nodes
+from quorate.api.handlers.can_run_handlers import objections_of_nodes
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, start_change

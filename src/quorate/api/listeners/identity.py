@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.http_connection import TimedProtocol
-from quorate.api.strangers import UnidentifiedConnections
+from quorate.api.listeners.unidentified_connections import UnidentifiedConnections
 from quorate.certificates import read_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
@@ -74,7 +74,7 @@ class CallerProtocol(TimedProtocol):
 
     caller_with_key: Callable[[str], Caller] | None = None
     """Returns the caller who has a public key, which is given by its SHA-256."""
-    strangers: UnidentifiedConnections | None = None
+    unidentified: UnidentifiedConnections | None = None
     from_console = False
     """True if only the console of this node can open this connection."""
     request_limit_s = 120.0
@@ -92,8 +92,8 @@ class CallerProtocol(TimedProtocol):
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
             self._stranger_limit = self.loop.call_later(STRANGER_LIMIT_S, transport.close)
-        elif self.strangers is not None:
-            self.strangers.identified(transport.get_extra_info("socket").fileno())
+        elif self.unidentified is not None:
+            self.unidentified.identified(transport.get_extra_info("socket").fileno())
             self._close_oldest_connection()
 
     @override

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_in_memory import make_pki
 
-from quorate.api.console_door import MAX_FROM_ADDRESS, ConsoleDoor
+from quorate.api.listeners.console_proxy import MAX_FROM_ADDRESS, ConsoleProxy
 from quorate.files import key_names
 from quorate.node.config.paths import FilePaths
 
@@ -34,11 +34,11 @@ async def console(tmp_path: Path) -> AsyncIterator[Path]:
 
 async def open_door(
     console: Path, user: int, start_console: Callable[[], None] = lambda: None
-) -> tuple[ConsoleDoor, int]:
+) -> tuple[ConsoleProxy, int]:
     """Return a door that browsers can use, and its port."""
     paths = FilePaths(console.parent)
     make_pki(paths)
-    door = ConsoleDoor(console, user, start_console)
+    door = ConsoleProxy(console, user, start_console)
     await door.listen(("127.0.0.1", 0), paths.pki / key_names.NODE, paths.pki / key_names.NODE_KEY)
     (server,) = door._servers.values()
     return door, server.sockets[0].getsockname()[1]
@@ -103,7 +103,7 @@ async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path)
 
 
 async def test_door_knows_if_the_console_did_not_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorate.api.console_door.START_LIMIT_S", 0.0)
+    monkeypatch.setattr("quorate.api.listeners.console_proxy.START_LIMIT_S", 0.0)
     door, port = await open_door(tmp_path / "console.sock", os.geteuid())
     first = await browser(port)
     assert (await answers(first), door.start_has_failed) == (False, True)

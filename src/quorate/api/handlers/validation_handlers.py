@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 
 from quorate.api.call import Call, NoInput
-from quorate.api.node_handlers import list_paths
+from quorate.api.handlers.node_handlers import list_paths
 from quorate.control.execution.read_context import run_in_thread
 from quorate.control.queries.paths import others_up
 from quorate.control.queries.validation import joining_refusals, validation_report

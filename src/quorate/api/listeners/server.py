@@ -22,8 +22,8 @@ from uvicorn.server import ServerState
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.identity import CallerProtocol, TlsPaths, server_context
-from quorate.api.strangers import UnidentifiedConnections, serve_tls, tcp_listener
+from quorate.api.listeners.identity import CallerProtocol, TlsPaths, server_context
+from quorate.api.listeners.unidentified_connections import UnidentifiedConnections, serve_tls, tcp_listener
 from quorate.control.events.stream import EventContext
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
@@ -57,7 +57,7 @@ class ApiServer:
 
     def __init__(self) -> None:
         self._servers: list[asyncio.Server] = []
-        # Each kind of socket counts its connections separately, so that strangers on the network cannot use up the
+        # Each kind of socket counts its connections separately, so that unknown callers on the network cannot use up the
         # connections of the local root user.
         self._local_state, self._remote_state, self._console_state = ServerState(), ServerState(), ServerState()
         self._context: EventContext | None = None
@@ -67,7 +67,7 @@ class ApiServer:
         self._forwarder: Forwarder | None = None
         self._paths: TlsPaths | None = None
         self._tls: ssl.SSLContext | None = None
-        self._strangers: UnidentifiedConnections | None = None
+        self._unidentified: UnidentifiedConnections | None = None
         self._config: Config | None = None
         self._cluster_servers: dict[tuple[str, int], asyncio.Server] = {}
         """The listeners at the addresses of the cluster, with the certificate that all nodes have."""
@@ -130,7 +130,7 @@ class ApiServer:
 
         This node can listen before it has such an address. So a client is served as soon as the address moves here.
         """
-        if self._config is None or self._paths is None or self._strangers is None:
+        if self._config is None or self._paths is None or self._unidentified is None:
             return
         wanted = set(endpoints)
         for endpoint in self._cluster_servers.keys() - wanted:
@@ -140,10 +140,10 @@ class ApiServer:
         # A context keeps one certificate for each kind of key, so another certificate needs a new context.
         self._cluster_tls = server_context(replace(self._paths, certificate=certificate, key=key))
         for endpoint in sorted(wanted - self._cluster_servers.keys()):
-            listener = tcp_listener(*endpoint, self._strangers, before_address_exists=True)
+            listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
             context = server_context(replace(self._paths, certificate=certificate, key=key))
             context.sni_callback = self._use_newest_certificate
-            self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._strangers)
+            self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unidentified)
 
     def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _former: ssl.SSLContext) -> None:
         """Give a new connection to the cluster's address the newest certificate. OpenSSL calls this for each one."""
@@ -190,51 +190,51 @@ class ApiServer:
             self._tls = server_context(tls)
         except (OSError, ssl.SSLError) as unreadable:
             return [_cannot_listen(str(tls.certificate), unreadable)]
-        self._strangers = UnidentifiedConnections(self._node_addresses)
+        self._unidentified = UnidentifiedConnections(self._node_addresses)
         return await self.listen(tcp)
 
     async def listen(self, endpoints: Iterable[tuple[str, int]]) -> list[Problem]:
         """Listen at more addresses of this node. Return a problem for each endpoint that cannot be used yet."""
-        config, strangers, missing = self._config, self._strangers, dict[tuple[str, int], Problem]()
-        if config is None or strangers is None:
+        config, unidentified, missing = self._config, self._unidentified, dict[tuple[str, int], Problem]()
+        if config is None or unidentified is None:
             return []  # this server has no TLS
         for endpoint in dict.fromkeys(endpoints):
-            if problem := await self._open_listener(endpoint, config, strangers):
+            if problem := await self._open_listener(endpoint, config, unidentified):
                 missing[endpoint] = problem
         if missing:
-            retry = self._retry_listeners(list(missing), config, strangers)
+            retry = self._retry_listeners(list(missing), config, unidentified)
             self._retry_tasks.append(start_task(retry, "taken ports"))
         return list(missing.values())
 
     async def _retry_listeners(
-        self, missing: list[tuple[str, int]], config: Config, strangers: UnidentifiedConnections
+        self, missing: list[tuple[str, int]], config: Config, unidentified: UnidentifiedConnections
     ) -> None:
         """Try again to listen on the `missing` endpoints, until the programs that have taken their ports end."""
         while missing:
             await asyncio.sleep(LISTEN_AGAIN_S)
-            missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, strangers)]
+            missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unidentified)]
 
     async def _open_listener(
-        self, endpoint: tuple[str, int], config: Config, strangers: UnidentifiedConnections
+        self, endpoint: tuple[str, int], config: Config, unidentified: UnidentifiedConnections
     ) -> Problem | None:
         """Listen on one endpoint. Return a problem if this is impossible."""
         try:
-            listener = tcp_listener(*endpoint, strangers, before_address_exists=True)
+            listener = tcp_listener(*endpoint, unidentified, before_address_exists=True)
         except OSError as problem:
             return _cannot_listen(f"{endpoint[0]}:{endpoint[1]}", problem)
-        self._servers.append(await self._serve(listener, self._tls, config, strangers))
+        self._servers.append(await self._serve(listener, self._tls, config, unidentified))
         return None
 
     async def _serve(
-        self, listener: socket.socket, tls: ssl.SSLContext | None, config: Config, strangers: UnidentifiedConnections
+        self, listener: socket.socket, tls: ssl.SSLContext | None, config: Config, unidentified: UnidentifiedConnections
     ) -> asyncio.Server:
         assert tls is not None
-        return await serve_tls(listener, tls, functools.partial(self._make_protocol, strangers, config))
+        return await serve_tls(listener, tls, functools.partial(self._make_protocol, unidentified, config))
 
-    def _make_protocol(self, strangers: UnidentifiedConnections, config: Config) -> CallerProtocol:
+    def _make_protocol(self, unidentified: UnidentifiedConnections, config: Config) -> CallerProtocol:
         protocol = CallerProtocol(config, self._remote_state, {})
         protocol.caller_with_key = self._context.caller_with_key if self._context is not None else None
-        protocol.strangers = strangers
+        protocol.unidentified = unidentified
         return protocol
 
     async def _close_revoked_connections(self, context: EventContext) -> None:
@@ -279,8 +279,8 @@ class ApiServer:
             transport = getattr(connection, "transport", None)
             if transport is not None:
                 transport.abort()
-        if self._strangers is not None:
-            await self._strangers.end_all()
+        if self._unidentified is not None:
+            await self._unidentified.end_all()
         if self._unix_path is not None:
             self._unix_path.unlink(missing_ok=True)
         self._servers.clear()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.api.call import Call, NoInput, always_met
-from quorate.api.path_handlers import with_path_warning
+from quorate.api.handlers.path_handlers import with_path_warning
 from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
 from quorate.control.cluster import quorum as quorum_setting

@@ -1,0 +1,1 @@
+"""The OpenAPI document, which describes the REST API."""
