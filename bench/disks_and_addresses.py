@@ -29,8 +29,8 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import TrialCluster
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.mounts import HostedMounts
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench"

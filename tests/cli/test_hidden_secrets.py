@@ -14,8 +14,8 @@ from quorate.model.resources.resource_type import complete_properties
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.host_connection import open_message
 from quorate.ports.secret_keys import SecretKeys
-from quorate.resource_host import phases
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import find_type
 from quorate.wire.host_channel import OfflineReason, ReportedState
 

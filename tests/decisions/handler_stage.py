@@ -1,4 +1,4 @@
-"""The stage `handlers`: the states of one resource in its host (`resource_host.state_machine`).
+"""The stage `handlers`: the states of one resource in its host (`resource_host.lifecycle.state_machine`).
 
 The transcript says when calls return.
 """
@@ -10,7 +10,7 @@ from typing import ClassVar
 
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds
-from quorate.resource_host import phases, state_machine
+from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 

@@ -12,7 +12,7 @@ import pytest
 from quorate.files import key_names
 from quorate.model.shared_keys import NodeKeys
 from quorate.node.keys import key_files
-from quorate.resource_host.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedAuthority
 from quorate.sdk.authority import Credentials, NoCredentials
 
 FIRST = key_files.first_keys(key_files.make_keys("c", 1))

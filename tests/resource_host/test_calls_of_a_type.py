@@ -16,9 +16,9 @@ from quorate.adapters import sealing
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.secret import resource_binding
-from quorate.resource_host import phases
-from quorate.resource_host.context import InstanceContext
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.context import InstanceContext
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceType

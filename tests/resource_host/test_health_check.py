@@ -10,7 +10,7 @@ import pytest
 
 from quorate.model.base import replace
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
-from quorate.resource_host.health_check import RepeatedCheck, try_health_check
+from quorate.resource_host.lifecycle.health_check import RepeatedCheck, try_health_check
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.memory import MemoryProcesses, World
 from quorate.wire.host_channel import Open

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from real_nodes.host_under_test import SentinelEnd
 
-from quorate.resource_host.holdings import ANSWER_LIMIT_S, HoldingsClient
+from quorate.resource_host.facilities.holdings import ANSWER_LIMIT_S, HoldingsClient
 from quorate.wire.holdings import ProcessHolding
 
 

@@ -16,8 +16,8 @@ from quorate.adapters.sealing import new_key, read_keyring_text
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.secret import resource_binding
 from quorate.model.secret_rule import is_secret_name
-from quorate.resource_host.context import InstanceContext
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.lifecycle.context import InstanceContext
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import BUILT_IN, find_type
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.resource_host.phases import (
+from quorate.resource_host.lifecycle.phases import (
     Call,
     CallOffline,
     CallOnline,
@@ -30,7 +30,7 @@ from quorate.resource_host.phases import (
     ResourceStatus,
     Tick,
 )
-from quorate.resource_host.state_machine import awaited_call, deadline, step
+from quorate.resource_host.lifecycle.state_machine import awaited_call, deadline, step
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 NEW = HostedResource(Intervals(looks_alive_s=5, is_alive_s=60, pending_s=180))

@@ -8,7 +8,7 @@ import socket
 
 import pytest
 
-from quorate.resource_host.program_http import BODY_LIMIT_BYTES, serve_request
+from quorate.resource_host.facilities.program_http import BODY_LIMIT_BYTES, serve_request
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest
 
 REQUEST = b"GET /v1/state HTTP/1.1\r\nHost: cluster\r\n\r\n"

@@ -28,7 +28,7 @@ from real_nodes.redis_replicas import (
     three_replicas,
 )
 
-from quorate.resource_host.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedAuthority
 from quorate.resources.redis import changeover
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.server import NO_TLS, SECURED

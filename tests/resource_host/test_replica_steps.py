@@ -11,9 +11,9 @@ from in_memory.quiet_host import QuietHost
 
 from quorate.model.base import encode
 from quorate.model.resources.resource_type import Manifest
-from quorate.resource_host import phases
-from quorate.resource_host.instance import Instance
-from quorate.resource_host.replica import Remembered
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.instance import Instance
+from quorate.resource_host.lifecycle.replica import Remembered
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.wire.host_channel import Open, ReplicaStep

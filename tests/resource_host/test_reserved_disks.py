@@ -11,7 +11,7 @@ from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.scsi.commands import Status
 from quorate.adapters.scsi.reservations import Reservations
-from quorate.resource_host.reservations import HostedReservations
+from quorate.resource_host.facilities.reservations import HostedReservations
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, ReservedByOthers
 

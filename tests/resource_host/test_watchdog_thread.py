@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.resource_host.calls import CallTable
+from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.watchdog_thread import SLEEP_LIMIT_S, WatchdogThread
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseReader, LeaseWriter

@@ -1,4 +1,4 @@
-"""List the start notes of a node. Resource hosts write them (`resource_host.start_notes`)."""
+"""List the start notes of a node. Resource hosts write them (`resource_host.facilities.start_notes`)."""
 
 from __future__ import annotations
 

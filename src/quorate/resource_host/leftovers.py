@@ -10,8 +10,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.start_notes import StartNote, StartNotes
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.start_notes import StartNote, StartNotes
 from quorate.resource_host.type_code import readable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task

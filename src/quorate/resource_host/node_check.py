@@ -17,12 +17,12 @@ from quorate.adapters.neighbours import Neighbours
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
-from quorate.resource_host.address_table import AddressTable
-from quorate.resource_host.addresses import HostedAddresses
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.mounts import find_source
+from quorate.resource_host.facilities.address_table import AddressTable
+from quorate.resource_host.facilities.addresses import HostedAddresses
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.mounts import find_source
+from quorate.resource_host.facilities.units import HostedUnits
 from quorate.resource_host.type_code import call_type, readable
-from quorate.resource_host.units import HostedUnits
 from quorate.resources import UnknownType, find_type
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (

@@ -6,8 +6,8 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.model.problems import error
-from quorate.resource_host import phases
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import FailureKind
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_answer, refusal
 

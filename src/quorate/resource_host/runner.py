@@ -30,30 +30,30 @@ from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
 from quorate.model.secret_mask import shortened
 from quorate.ports.secret_keys import SecretKeys
-from quorate.resource_host import phases
-from quorate.resource_host.address_table import AddressTable
-from quorate.resource_host.addresses import HostedAddresses
-from quorate.resource_host.authority import DerivedAuthority
-from quorate.resource_host.calls import CallTable
-from quorate.resource_host.context import LOG_TEXT_LIMIT
-from quorate.resource_host.facilities import Facilities
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.instance import SEARCH_SUFFIX, Instance
+from quorate.resource_host.facilities.address_table import AddressTable
+from quorate.resource_host.facilities.addresses import HostedAddresses
+from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.mounts import HostedMounts
+from quorate.resource_host.facilities.of_resource import Facilities
+from quorate.resource_host.facilities.processes import HostedProcesses
+from quorate.resource_host.facilities.program_socket import ProgramSocket
+from quorate.resource_host.facilities.reservations import HostedReservations
+from quorate.resource_host.facilities.start_notes import StartNotes
+from quorate.resource_host.facilities.stored_values import HostedValues
+from quorate.resource_host.facilities.units import HostedUnits
 from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.leftovers import Leftovers
-from quorate.resource_host.mounts import HostedMounts
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.calls import CallTable
+from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
+from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
 from quorate.resource_host.own_code import OwnCode
-from quorate.resource_host.processes import HostedProcesses
 from quorate.resource_host.program_answers import ProgramAnswers
-from quorate.resource_host.program_socket import ProgramSocket
-from quorate.resource_host.reservations import HostedReservations
 from quorate.resource_host.server import Connection, Server
 from quorate.resource_host.service_requests import ServiceRequests
 from quorate.resource_host.settings import HostSettings
-from quorate.resource_host.start_notes import StartNotes
-from quorate.resource_host.stored_values import HostedValues
 from quorate.resource_host.type_code import readable
-from quorate.resource_host.units import HostedUnits
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_agent
 from quorate.runtime.clock import boot_time_s

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.model.problems import error
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import RequestAnswer, RequestToCluster
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, refusal
 

@@ -26,7 +26,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.resource_host.calls import CallTable, RunningCall
+from quorate.resource_host.lifecycle.calls import CallTable, RunningCall
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_OVER
 from quorate.wire.lease_page import LeaseReader

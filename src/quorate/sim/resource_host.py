@@ -23,7 +23,7 @@ RESTART_S = 0.25
 """The time that a new resource host needs to start, in seconds."""
 
 STOP_FAILS_S = 0.75
-"""How long a host tries to stop a resource before it ends the rest by force, as in `resource_host.instance`."""
+"""How long a host tries to stop a resource before it ends the rest by force, as in `resource_host.lifecycle.instance`."""
 STOP_FAILED_AGAIN_S = 2.0
 
 State = tuple[str, ResourceState, str]

@@ -1,7 +1,7 @@
 """Define the requests of programs to the cluster, and the answers.
 
 The programs of a resource send these requests as HTTP over the socket of their resource
-(`resource_host.program_socket`). The resource host answers some of them itself, and passes the others on to the service
+(`resource_host.facilities.program_socket`). The resource host answers some of them itself, and passes the others on to the service
 (`wire.host_channel`).
 """
 

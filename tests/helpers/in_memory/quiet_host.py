@@ -7,12 +7,12 @@ from pathlib import Path
 
 from quorate.adapters import sealing
 from quorate.ports.secret_keys import SecretKeys
-from quorate.resource_host.calls import CallTable
-from quorate.resource_host.context import ResourceHost
-from quorate.resource_host.facilities import Facilities
-from quorate.resource_host.instance import Instance
+from quorate.resource_host.facilities.of_resource import Facilities
+from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resource_host.known_secrets import KnownSecrets
-from quorate.resource_host.start_notes import StartNotes
+from quorate.resource_host.lifecycle.calls import CallTable
+from quorate.resource_host.lifecycle.context import ResourceHost
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,

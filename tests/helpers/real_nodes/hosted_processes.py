@@ -11,9 +11,9 @@ from typing import NoReturn
 from real_nodes.host_under_test import require_root
 
 from quorate.adapters.process.launcher import Launcher
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.processes import HostedProcesses
-from quorate.resource_host.program_socket import ProgramSocket
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.processes import HostedProcesses
+from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
 

@@ -15,7 +15,7 @@ from real_nodes.hosted_processes import hosted_processes
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
-from quorate.resource_host.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedAuthority
 from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.server import PROGRAMS

@@ -24,7 +24,7 @@ from quorate.model.resources.group_data import MAX_VALUE_BYTES, GroupData, Store
 from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
 from quorate.model.resources.replication import ReplicationRecord
 from quorate.node.service.program_requests import ProgramRequests
-from quorate.resource_host.stored_values import HostedValues
+from quorate.resource_host.facilities.stored_values import HostedValues
 from quorate.schema.resources import NewCheckpoint
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest

@@ -4,7 +4,7 @@ They have the process ids of the machine. So pid files are true, and agents and 
 
 The kernel does not end a control group by itself. Each of these ends it alone: the resource host, its process helper,
 the sentinel, the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
-`resource_host.sandbox_place` checks that systemd does so.
+`resource_host.facilities.sandbox_place` checks that systemd does so.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method

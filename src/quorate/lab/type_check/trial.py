@@ -28,7 +28,7 @@ from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import ENDED_BY_KERNEL, complete_properties, secret_values
-from quorate.resource_host.address_table import PROLONG_INTERVAL_S
+from quorate.resource_host.facilities.address_table import PROLONG_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.own_types import load_from
 from quorate.runtime.clock import boot_time_s

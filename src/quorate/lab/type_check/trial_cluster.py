@@ -14,7 +14,7 @@ from quorate.model.problems import error
 from quorate.model.records import Change, Position
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.service.pacemaker_status import pacemaker_status
-from quorate.resource_host.program_reports import ProgramReports
+from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_answer, refusal
 
 NODE: Final = "node1"

@@ -12,16 +12,16 @@ from quorate.adapters.process.launcher import Launcher
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.lab.type_check.trial_cluster import NODE, TrialCluster
 from quorate.model.resources.properties import PropertyValue
-from quorate.resource_host.address_table import AddressTable
-from quorate.resource_host.addresses import HostedAddresses
-from quorate.resource_host.authority import DerivedAuthority
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.mounts import HostedMounts
-from quorate.resource_host.processes import HostedProcesses
-from quorate.resource_host.program_socket import ProgramSocket
-from quorate.resource_host.reservations import HostedReservations
-from quorate.resource_host.stored_values import HostedValues
-from quorate.resource_host.units import HostedUnits
+from quorate.resource_host.facilities.address_table import AddressTable
+from quorate.resource_host.facilities.addresses import HostedAddresses
+from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.mounts import HostedMounts
+from quorate.resource_host.facilities.processes import HostedProcesses
+from quorate.resource_host.facilities.program_socket import ProgramSocket
+from quorate.resource_host.facilities.reservations import HostedReservations
+from quorate.resource_host.facilities.stored_values import HostedValues
+from quorate.resource_host.facilities.units import HostedUnits
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import RecordingContext
 

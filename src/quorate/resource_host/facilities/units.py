@@ -1,7 +1,7 @@
 """Run the systemd units of resources. A resource type uses this module as `context.units` (decision 0162).
 
 Before the resource host starts a unit, it checks the lease, registers the unit with the sentinel, and writes the
-permission file, without which systemd does not start the unit. `resource_host.processes` starts programs in a similar
+permission file, without which systemd does not start the unit. `resource_host.facilities.processes` starts programs in a similar
 order.
 
 The kernel reports the end of a process through a pid handle. So the resource host notices the end of a unit at once,
@@ -24,8 +24,8 @@ from quorate.adapters.systemd import SystemdFailed, UnitStatus
 from quorate.files.control_groups import control_group_folder, processes_in
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_forms import UnitForm
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.unit_stop import stop_completely
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.unit_stop import stop_completely
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused

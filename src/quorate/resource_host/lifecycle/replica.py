@@ -15,7 +15,7 @@ from typing import Final, Protocol
 
 from quorate.files.paths import write_file
 from quorate.model.base import Value, decode, encode, replace
-from quorate.resource_host.type_calls import TypeCalls
+from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.runtime.threads import in_thread

@@ -1,7 +1,7 @@
 """Add and remove the IP addresses of resources. A resource type uses this module as `context.addresses`.
 
 Before the resource host adds an address to an interface, it checks the lease. Then it registers the address with the
-sentinel and protects it with the packet filter. `resource_host.processes` starts programs in a similar order.
+sentinel and protects it with the packet filter. `resource_host.facilities.processes` starts programs in a similar order.
 
 systemd-networkd and NetworkManager remove addresses that they do not know, and a link can be lost for a moment. Then
 the address is added again in the same order, and the resource notices nothing (decision 0217).
@@ -25,8 +25,8 @@ from quorate.adapters.netlink import (
     InterfaceAddress,
     Link,
 )
-from quorate.resource_host.address_table import AddressTable
-from quorate.resource_host.holdings import HoldingsClient
+from quorate.resource_host.facilities.address_table import AddressTable
+from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress

@@ -1,6 +1,6 @@
 """Call the functions of one resource type: one at a time, and with a time limit.
 
-`terminate` is an exception: it interrupts the other calls (`resource_host.type_end`).
+`terminate` is an exception: it interrupts the other calls (`resource_host.lifecycle.type_end`).
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from typing import Any, Final, TypeVar
 
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.resource_host.calls import CallTable
-from quorate.resource_host.context import LOG_TEXT_LIMIT
+from quorate.resource_host.lifecycle.calls import CallTable
+from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed

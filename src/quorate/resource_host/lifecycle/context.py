@@ -17,11 +17,11 @@ from quorate.model.resources.properties import PropertyForm, PropertyValue, chec
 from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
-from quorate.resource_host import phases
-from quorate.resource_host.calls import CallTable
-from quorate.resource_host.facilities import Facilities
+from quorate.resource_host.facilities.of_resource import Facilities
+from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resource_host.known_secrets import KnownSecrets
-from quorate.resource_host.start_notes import StartNotes
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -41,7 +41,7 @@ from quorate.sdk.units import Units
 from quorate.wire.host_channel import FailureKind, ReplicaReport, State
 
 if TYPE_CHECKING:
-    from quorate.resource_host.instance import Instance
+    from quorate.resource_host.lifecycle.instance import Instance
 
 LOG_TEXT_LIMIT: Final = 500
 """The longest text of a log line from a resource type, in characters (behaviours 04 §4)."""
@@ -107,7 +107,7 @@ class InstanceContext(Context):
     def __init__(self, instance: Instance, resource_host: ResourceHost) -> None:
         self._instance = instance
         self._resource_host = resource_host
-        self._facilities = resource_host.facilities(instance)
+        self._facilities = resource_host.of_resource(instance)
         self._progress_reports = Allowance(*PROGRESS_REPORTS)
 
     @property

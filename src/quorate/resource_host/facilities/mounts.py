@@ -28,9 +28,9 @@ from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of
 from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_inner_mounts
 from quorate.model.base import encode
-from quorate.resource_host.device_names import find_device
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.stored_values import refusal_words
+from quorate.resource_host.facilities.device_names import find_device
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.stored_values import refusal_words
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override

@@ -4,7 +4,7 @@ Before a program is started, the resource host checks the lease. Then the launch
 sandbox, and reports the id of this process. A program is executed there only after the sentinel has put this process on
 its list. When the sandbox ends, the sentinel removes the process from the list.
 
-`resource_host.addresses` adds addresses in a similar order.
+`resource_host.facilities.addresses` adds addresses in a similar order.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -24,9 +24,9 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
 from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramGroup, first_controllers
-from quorate.resource_host.holdings import HoldingsClient
-from quorate.resource_host.program_socket import ProgramSocket
-from quorate.resource_host.sandbox_place import parent_of_sandboxes
+from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.facilities.program_socket import ProgramSocket
+from quorate.resource_host.facilities.sandbox_place import parent_of_sandboxes
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import (

@@ -1,9 +1,9 @@
-"""Run one resource in a resource host: call the resource type as `resource_host.state_machine` decides.
+"""Run one resource in a resource host: call the resource type as `resource_host.lifecycle.state_machine` decides.
 
 `handle_event` passes an event to the state machine and carries out the effects, for example calls a function of the
 resource type. When that function returns, its return is the next event.
 
-`resource_host.type_calls` makes the calls, and `resource_host.type_end` ends the resource.
+`resource_host.lifecycle.type_calls` makes the calls, and `resource_host.lifecycle.type_end` ends the resource.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from quorate.model.resources.agents import is_agent
 from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
-from quorate.resource_host import phases, state_machine
-from quorate.resource_host.context import LOG_LINES, LOG_TEXT_LIMIT, InstanceContext, ResourceHost
-from quorate.resource_host.health_check import RepeatedCheck
-from quorate.resource_host.program_reports import ProgramReports
-from quorate.resource_host.replica import HostedReplica
-from quorate.resource_host.safe_paths import SafePaths
-from quorate.resource_host.short_faults import start_patiently
-from quorate.resource_host.type_calls import NEVER_S, TypeCalls
+from quorate.resource_host.lifecycle import phases, state_machine
+from quorate.resource_host.lifecycle.context import LOG_LINES, LOG_TEXT_LIMIT, InstanceContext, ResourceHost
+from quorate.resource_host.lifecycle.health_check import RepeatedCheck
+from quorate.resource_host.lifecycle.program_reports import ProgramReports
+from quorate.resource_host.lifecycle.replica import HostedReplica
+from quorate.resource_host.lifecycle.safe_paths import SafePaths
+from quorate.resource_host.lifecycle.short_faults import start_patiently
+from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
+from quorate.resource_host.lifecycle.type_end import TypeEnd
+from quorate.resource_host.lifecycle.type_notices import Notice, notices
 from quorate.resource_host.type_code import Allowance, call_type, readable
-from quorate.resource_host.type_end import TypeEnd
-from quorate.resource_host.type_notices import Notice, notices
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread

@@ -116,7 +116,7 @@ class ProgramSocket:
         self._accept_again()
 
     async def _serve(self, connection: socket.socket) -> None:
-        from quorate.resource_host.program_http import serve_request  # most programs send no request
+        from quorate.resource_host.facilities.program_http import serve_request  # most programs send no request
 
         _, user, _ = _CREDENTIALS.unpack(
             connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)

@@ -10,8 +10,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
-from quorate.resource_host.context import LOG_TEXT_LIMIT
-from quorate.resource_host.type_calls import TypeCalls
+from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
+from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.sdk.resource_type import LogLevel, ResourceType
 

@@ -1,6 +1,6 @@
 """Define the phases, events and effects with which a resource host describes one resource (behaviours 04 §5).
 
-`resource_host.state_machine` decides which effects follow from an event.
+`resource_host.lifecycle.state_machine` decides which effects follow from an event.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 
 class Phase(enum.Enum):
-    """What a resource is doing in its resource host. `resource_host.state_machine` has a table of all phases."""
+    """What a resource is doing in its resource host. `resource_host.lifecycle.state_machine` has a table of all phases."""
 
     OFFLINE = "offline"
     STARTING = "coming"
