@@ -21,7 +21,6 @@ from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
 from quorate.control.execution.access import Caller, Role
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.resources import ocf_metadata
 
 LONGEST_STEP_S = 0.06
 METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'

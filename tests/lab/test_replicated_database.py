@@ -21,7 +21,7 @@ from quorate.lab.plan import LabError, default_folder
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, check_replicas, let_fail
 from quorate.model.base import replace
-from quorate.resources.own_types import load_from
+from quorate.resources.loading.own_types import load_from
 from quorate.resources.postgresql.manifest import MANIFEST
 
 pytestmark = pytest.mark.root

@@ -25,8 +25,8 @@ from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources import UnknownType, find_type
-from quorate.resources.ocf_agent import agent_type
-from quorate.resources.ocf_metadata import AgentUnusable, read_metadata
+from quorate.resources.ocf.agent import agent_type
+from quorate.resources.ocf.metadata import AgentUnusable, read_metadata
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from quorate.sdk.testing import run_calls

@@ -25,10 +25,10 @@ from quorate.adapters.sealing import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_properties, complete_properties
 from quorate.model.secret import resource_binding
-from quorate.resources import nfs_share, samba_share
-from quorate.resources.nfs_share import NfsShare
-from quorate.resources.samba_share import SambaShare
-from quorate.resources.shared_folder import RUN_FOLDER, SharedFolder
+from quorate.resources.storage import nfs_share, samba_share
+from quorate.resources.storage.nfs_share import NfsShare
+from quorate.resources.storage.samba_share import SambaShare
+from quorate.resources.storage.shared_folder import RUN_FOLDER, SharedFolder
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState

@@ -17,7 +17,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, require_root
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.resources.lvm_volume_group import LvmVolumeGroup
+from quorate.resources.storage.lvm_volume_group import LvmVolumeGroup
 from quorate.sdk.memory import World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from quorate.sdk.testing import run_calls

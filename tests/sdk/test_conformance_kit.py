@@ -18,14 +18,13 @@ from quorate.resources import (
     generic_script,
     ip_address,
     network_name,
-    nfs_share,
-    samba_share,
 )
 from quorate.resources.generic_application import GenericApplication
 from quorate.resources.generic_script import GenericScript
 from quorate.resources.ip_address import IpAddress
 from quorate.resources.postgresql import manifest as postgresql
 from quorate.resources.redis import manifest as redis
+from quorate.resources.storage import nfs_share, samba_share
 from quorate.runtime.overriding import override
 from quorate.sdk import testing
 from quorate.sdk.memory import MemoryContext, World

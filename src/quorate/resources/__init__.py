@@ -18,15 +18,15 @@ from quorate.sdk.resource_type import ResourceType
 BUILT_IN: Final = {
     "container": "quorate.resources.container:Container",
     "generic_application": "quorate.resources.generic_application:GenericApplication",
-    "file_system": "quorate.resources.file_system:FileSystem",
+    "file_system": "quorate.resources.storage.file_system:FileSystem",
     "generic_script": "quorate.resources.generic_script:GenericScript",
     "ip_address": "quorate.resources.ip_address:IpAddress",
-    "lvm_volume_group": "quorate.resources.lvm_volume_group:LvmVolumeGroup",
+    "lvm_volume_group": "quorate.resources.storage.lvm_volume_group:LvmVolumeGroup",
     "network_name": "quorate.resources.network_name:NetworkName",
     "scheduled_job": "quorate.resources.scheduled_job:ScheduledJob",
     "virtual_machine": "quorate.resources.virtual_machine:VirtualMachine",
-    "nfs_share": "quorate.resources.nfs_share:NfsShare",
-    "samba_share": "quorate.resources.samba_share:SambaShare",
+    "nfs_share": "quorate.resources.storage.nfs_share:NfsShare",
+    "samba_share": "quorate.resources.storage.samba_share:SambaShare",
     "postgresql": "quorate.resources.postgresql.resource:Postgresql",
     "redis": "quorate.resources.redis.resource:Redis",
 }
@@ -51,12 +51,12 @@ _REFERENCE_NAMES: Final = {
 
 FAMILIES: Final = {
     "systemd:": "quorate.resources.systemd_unit:unit_type",
-    "ocf:": "quorate.resources.ocf_agent:agent_type",
-    AGENT_TYPES: "quorate.resources.ocf_replica:replicated_agent_type",
+    "ocf:": "quorate.resources.ocf.agent:agent_type",
+    AGENT_TYPES: "quorate.resources.ocf.replica:replicated_agent_type",
 }
 """The path of a function that makes the type for a name, by the beginning of the name. It raises ValueError."""
 
-OWN_TYPES: Final = "quorate.resources.own_types:load_type"
+OWN_TYPES: Final = "quorate.resources.loading.own_types:load_type"
 """The path of the function that finds all other types. It raises ValueError."""
 
 
@@ -93,7 +93,7 @@ def find_manifest(type_name: str) -> Manifest:
     """
     if built_in_name(type_name) or _family(type_name):
         return find_type(type_name).manifest
-    from quorate.resources.own_types import TypeUnusable, read_manifest
+    from quorate.resources.loading.own_types import TypeUnusable, read_manifest
 
     try:
         return read_manifest(type_name)

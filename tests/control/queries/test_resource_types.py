@@ -11,7 +11,7 @@ from quorate.control.queries.resource_types import list_types, show_type
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.resources.own_types import types_folder
+from quorate.resources.loading.own_types import types_folder
 
 
 def test_list_has_every_agent_but_not_the_files_that_agents_share() -> None:

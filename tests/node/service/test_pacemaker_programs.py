@@ -18,7 +18,7 @@ from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaFact
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resources.ocf_agent import PACEMAKER
+from quorate.resources.ocf.agent import PACEMAKER
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 

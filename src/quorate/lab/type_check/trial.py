@@ -30,7 +30,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import ENDED_BY_KERNEL, complete_properties, secret_values
 from quorate.resource_host.facilities.address_table import PROLONG_INTERVAL_S
 from quorate.resources import find_type
-from quorate.resources.own_types import load_from
+from quorate.resources.loading.own_types import load_from
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck

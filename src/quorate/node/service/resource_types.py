@@ -15,7 +15,7 @@ from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.resources.units import unit_of
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, is_read_by_program
-from quorate.resources.own_types import own_type_names
+from quorate.resources.loading.own_types import own_type_names
 from quorate.runtime.disk_work import DiskWork
 from quorate.runtime.threads import is_in_event_loop
 
@@ -65,7 +65,7 @@ class InstalledTypes:
                 return Objection(reason=wrong, everywhere=True)
         if not is_agent(type_name):
             return _objection_to_paths(self.find(type_name), values)
-        from quorate.resources.ocf_agent import OcfAgent
+        from quorate.resources.ocf.agent import OcfAgent
 
         try:
             kind = find_type(type_name)

@@ -23,7 +23,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
-from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
+from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, MissingForNow, ResourceFailed, ResourceType

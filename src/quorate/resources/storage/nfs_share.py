@@ -18,7 +18,7 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
-from quorate.resources.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder, port_property
+from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder, port_property
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 

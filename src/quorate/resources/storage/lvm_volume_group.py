@@ -17,8 +17,8 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
-from quorate.resources.disk_reservation import RESERVATION, Choice, reserve
 from quorate.resources.single_calls import call_alone
+from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountFailed

@@ -198,7 +198,7 @@ def _ask(name: str, version: str) -> ManifestAnswer:
     Raise _NoAnswer if there is no answer. This result is not kept in the cache.
     """
     del version
-    words = python_module("quorate.resources.manifest_reader", name)
+    words = python_module("quorate.resources.loading.manifest_reader", name)
     text = ChildProgram(words, limit_s=ANSWER_LIMIT_S, errors="dropped").run_blocking().output
     try:
         return msgspec.json.decode(text, type=prepared(ManifestAnswer))

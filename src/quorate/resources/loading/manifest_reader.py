@@ -6,7 +6,7 @@ import os
 import sys
 
 from quorate.model.base import encode
-from quorate.resources.own_types import ManifestAnswer, TypeUnusable, versioned_manifest
+from quorate.resources.loading.own_types import ManifestAnswer, TypeUnusable, versioned_manifest
 
 
 def main() -> None:

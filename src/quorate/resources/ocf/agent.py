@@ -30,9 +30,9 @@ from quorate.model.resources.agents import TYPE_PREFIX, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.secret_rule import is_secret_name
-from quorate.resources import ocf_metadata
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.ocf_metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
+from quorate.resources.ocf import metadata
+from quorate.resources.ocf.metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
@@ -290,7 +290,7 @@ class OcfAgent(SandboxedService):
         return {
             "PATH": f"{PACEMAKER}:{os.defpath}:/usr/sbin:/sbin",
             "HA_SBIN_DIR": str(PACEMAKER),
-            "OCF_ROOT": str(ocf_metadata.ROOT),
+            "OCF_ROOT": str(metadata.ROOT),
             "OCF_RA_VERSION_MAJOR": "1",
             "OCF_RA_VERSION_MINOR": "1",
             "OCF_RESOURCE_INSTANCE": name,

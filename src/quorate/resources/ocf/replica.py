@@ -25,7 +25,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.ocf_agent import (
+from quorate.resources.ocf.agent import (
     PACEMAKER,
     PRIMARY,
     PROMOTE,
@@ -35,8 +35,8 @@ from quorate.resources.ocf_agent import (
     failure_text,
     require,
 )
-from quorate.resources.ocf_metadata import AgentUnusable
-from quorate.resources.ocf_notices import Copies, copy_variables, read_copies
+from quorate.resources.ocf.metadata import AgentUnusable
+from quorate.resources.ocf.notices import Copies, copy_variables, read_copies
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError

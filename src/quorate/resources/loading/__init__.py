@@ -1,0 +1,1 @@
+"""Find and load resource types that others have written."""

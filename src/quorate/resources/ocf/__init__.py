@@ -1,0 +1,1 @@
+"""The resource types that run OCF agents."""
