@@ -18,7 +18,7 @@ from pathlib import Path
 from statistics import median
 
 from figures import exit_status, report
-from quorate.adapters.packet_filter import AddressGuard
+from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.adapters.process import kernel
 from quorate.runtime.own_programs import python_module
 from quorate.wire.host_channel import (

@@ -13,8 +13,7 @@ from contextlib import closing
 import pytest
 from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, run, six, who_has
 
-from quorate.adapters.neighbours import Neighbours
-from quorate.adapters.netlink import (
+from quorate.adapters.kernel.interfaces import (
     AddressRemoved,
     InterfaceAddress,
     LinkChanged,
@@ -22,7 +21,8 @@ from quorate.adapters.netlink import (
     NetworkChangeSocket,
     RouteSocket,
 )
-from quorate.adapters.packet_filter import AddressGuard, GuardMissing, Isolation
+from quorate.adapters.kernel.neighbours import Neighbours
+from quorate.adapters.kernel.packet_filter import AddressGuard, GuardMissing, Isolation
 
 PORT = 7777
 __all__ = ["cable"]

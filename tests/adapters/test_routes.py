@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from real_nodes.cable import Namespace, cable, six
 
-from quorate.adapters.netlink import InterfaceAddress, RouteSocket
+from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.node.sentinel.fabric_routes import FabricRoutes
 
 __all__ = ["cable"]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.watchdog import DeviceWatchdog, WatchdogRefused
+from quorate.adapters.kernel.watchdog import DeviceWatchdog, WatchdogRefused
 
 pytestmark = pytest.mark.root
 

@@ -17,7 +17,7 @@ import pytest
 from real_nodes.cable import hear_announcements
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.adapters.neighbours import ANNOUNCE_AFTER_S
+from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM

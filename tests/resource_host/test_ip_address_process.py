@@ -10,8 +10,8 @@ import pytest
 from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, hear_announcements, run, six, who_has
 from real_nodes.host_under_test import HostUnderTest, SentinelEnd, ServiceEnd, bring_online
 
-from quorate.adapters.netlink import InterfaceAddress, RouteSocket
-from quorate.adapters.packet_filter import AddressGuard
+from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
+from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
 from quorate.wire.holdings import AddressHolding
 from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, Prepare, ReportedState, State

@@ -26,6 +26,7 @@ from in_soak import first
 
 from quorate.adapters import pki
 from quorate.adapters.etcd import log_end, messages, peers, protobuf
+from quorate.adapters.kernel import arp, ndp, netlink
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
 from quorate.api.inputs import read_body
@@ -53,18 +54,15 @@ from quorate.node.etcd.release_check import parse_version
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.quorum_storage import Claim, Progress
 from quorate.wire import (
-    arp,
     backup_archive,
     file_tree,
     heartbeat,
     holdings,
     host_channel,
-    ndp,
-    netlink,
     probe_permit,
     quorum_channel,
-    seen_logs,
-)  # fmt: skip
+    seen_logs,  # fmt: skip
+)
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.join_token import BadToken, JoinToken, decode_token, encode_token
 

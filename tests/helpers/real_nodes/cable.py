@@ -15,7 +15,7 @@ from typing import TypeVar
 
 import pytest
 
-from quorate.adapters.neighbours import Neighbours
+from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.process import kernel
 
 CLONE_NEWNET = 0x4000_0000

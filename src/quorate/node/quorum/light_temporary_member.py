@@ -17,7 +17,7 @@ import shutil
 from typing import Final
 
 from quorate.adapters.etcd.program import command
-from quorate.adapters.routes import Routes
+from quorate.adapters.kernel.routes import Routes
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.node.context import NodeContext

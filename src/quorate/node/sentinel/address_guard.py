@@ -12,7 +12,7 @@ import contextlib
 import os
 from typing import Final
 
-from quorate.adapters.packet_filter import AddressGuard, GuardError, GuardMissing
+from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError, GuardMissing
 from quorate.node.hardening import log
 from quorate.node.sentinel.holdings import Holdings
 from quorate.runtime.clock import boot_time_s

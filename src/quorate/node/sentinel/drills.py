@@ -14,7 +14,7 @@ import signal
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from quorate.adapters.packet_filter import GuardError, Isolation
+from quorate.adapters.kernel.packet_filter import GuardError, Isolation
 from quorate.node.hardening import log
 from quorate.node.sentinel.holdings import Holdings, end_holding
 from quorate.wire.holdings import ProcessHolding

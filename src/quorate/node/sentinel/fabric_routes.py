@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import contextlib
 
-from quorate.adapters.routes import Routes
+from quorate.adapters.kernel.routes import Routes
 from quorate.core.network.routes import RouteChoice
 from quorate.node.hardening import ProblemLog
 

@@ -24,15 +24,15 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from quorate.adapters.announcer import Announcer
-from quorate.adapters.netlink import Link, links_and_addresses
+from quorate.adapters.kernel.announcer import Announcer
+from quorate.adapters.kernel.interfaces import Link, links_and_addresses
+from quorate.adapters.kernel.netlink import address_bytes
 from quorate.core.authority.heartbeat_intervals import routed
 from quorate.core.network.address_announcements import Announcements
 from quorate.node.hardening import log
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire import heartbeat as frames
 from quorate.wire import probe_permit
-from quorate.wire.netlink import address_bytes
 
 DATAGRAMS_PER_STEP: Final = 256
 """The most datagrams that are read in one step, so that a flood of datagrams does not keep the loop from checking the

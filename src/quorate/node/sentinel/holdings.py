@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.file_systems import end_file_system, end_network_file_system, forget_end
-from quorate.adapters.netlink import delete_address
+from quorate.adapters.kernel.interfaces import delete_address
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.control_groups import end_control_group

@@ -19,7 +19,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.watchdog import Watchdog, WatchdogRefused, open_watchdog
+from quorate.adapters.kernel.watchdog import Watchdog, WatchdogRefused, open_watchdog
 from quorate.node.hardening import log
 
 SIGNALS_PER_TIMEOUT: Final = 10

@@ -14,7 +14,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from quorate.adapters.netlink import links_and_addresses
+from quorate.adapters.kernel.interfaces import links_and_addresses
 from quorate.model.problems import Problem, warning
 from quorate.node.context import NodeContext
 from quorate.node.log import log

@@ -29,7 +29,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import argv
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.adapters.routes import Routes
+from quorate.adapters.kernel.routes import Routes
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys

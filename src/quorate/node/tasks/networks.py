@@ -12,7 +12,7 @@ import asyncio
 import contextlib
 from typing import Final
 
-from quorate.adapters.netlink import (
+from quorate.adapters.kernel.interfaces import (
     AddressAdded,
     InterfaceAddress,
     Link,

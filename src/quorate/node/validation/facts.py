@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.program import EtcdMissing, find_binary
-from quorate.adapters.neighbours import Neighbours
-from quorate.adapters.netlink import InterfaceAddress, Link, links_and_addresses
+from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, links_and_addresses
+from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.process.first_process import PERL
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error

@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Iterable
 
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
-from quorate.adapters.routes import Routes
+from quorate.adapters.kernel.routes import Routes
 from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.node.hardening import ProblemLog
 

@@ -13,8 +13,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, assert_never
 
-from quorate.adapters.neighbours import Neighbours
-from quorate.adapters.netlink import (
+from quorate.adapters.kernel.interfaces import (
     AddressAdded,
     AddressRemoved,
     InterfaceAddress,
@@ -24,7 +23,8 @@ from quorate.adapters.netlink import (
     NetworkChangeSocket,
     RouteSocket,
 )
-from quorate.adapters.packet_filter import AddressGuard, GuardError
+from quorate.adapters.kernel.neighbours import Neighbours
+from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
 

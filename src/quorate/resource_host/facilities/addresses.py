@@ -20,11 +20,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from quorate.adapters.neighbours import ANNOUNCE_AFTER_S
-from quorate.adapters.netlink import (
+from quorate.adapters.kernel.interfaces import (
     InterfaceAddress,
     Link,
 )
+from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.runtime.overriding import override

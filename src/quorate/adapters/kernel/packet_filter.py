@@ -1,6 +1,6 @@
 """The address guard: the kernel lets service addresses answer only as long as the lease (design §2(b)).
 
-`wire.packet_filter_rules` builds atomic batches. The kernel has processed a batch when `send` returns, so the methods
+`adapters.kernel.packet_filter_rules` builds atomic batches. The kernel has processed a batch when `send` returns, so the methods
 of this module need not wait for an answer. One renewal moves the end of the lease for all addresses. If nobody renews
 the lease, its element in the kernel's packet filter times out. The addresses then stop answering, even if no process of
 Quorate runs any more.
@@ -22,8 +22,8 @@ import socket
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.wire import netlink
-from quorate.wire import packet_filter_rules as rules
+from quorate.adapters.kernel import netlink
+from quorate.adapters.kernel import packet_filter_rules as rules
 
 DEFAULT_TABLE: Final = "quorate"
 _NETLINK_NETFILTER: Final = 12

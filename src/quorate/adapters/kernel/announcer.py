@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import socket
 
-from quorate.wire import arp, ndp
+from quorate.adapters.kernel import arp, ndp
 
 
 class Announcer:

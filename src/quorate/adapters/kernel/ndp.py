@@ -2,7 +2,7 @@
 
 A probe asks if another machine has an address: a neighbour solicitation from the unspecified address to the
 solicited-node group. An announcement is an unsolicited neighbour advertisement to all machines of the network, which
-replaces the hardware address that they remember. All packets include their Ethernet and IPv6 headers. `wire.arp` makes
+replaces the hardware address that they remember. All packets include their Ethernet and IPv6 headers. `adapters.kernel.arp` makes
 such packets for IPv4.
 """
 
@@ -11,7 +11,7 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from quorate.wire.netlink import address_bytes, address_text
+from quorate.adapters.kernel.netlink import address_bytes, address_text
 
 ETHER_TYPE: Final = 0x86DD
 _ICMPV6: Final = 58
