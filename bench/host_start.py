@@ -100,7 +100,7 @@ def another_host(folder: Path) -> None:
     host = subprocess.Popen([*words, "--lease", "-", "--holdings", "-"])
     try:
         service = Service(path)
-        service.send(Open("o", "quorate.sdk.misbehaving:WellBehaved", "o", {}), Online("o", 1))
+        service.send(Open("o", "misbehaving_types:WellBehaved", "o", {}), Online("o", 1))
         service.until(ReportedState.ONLINE)
         report("memory of one more resource host, with its helper", private_mb(host.pid), "MB", 30)
     finally:

@@ -13,11 +13,12 @@ import sys
 import time
 from collections.abc import Callable
 
+from simulator.node import SimNode
+from simulator.options import Options
+from simulator.world import World
+
 from figures import exit_status, report
 from quorate.core.authority.timings import PROFILES
-from quorate.sim.node import SimNode
-from quorate.sim.options import Options
-from quorate.sim.world import World
 
 LOOK_S = 0.005
 QUIET_S = 1.0

@@ -1,8 +1,8 @@
 """Measure how fast simulated time passes for a cluster of five nodes. Prints one line per figure, with its target.
 
 A figure is the number of simulated seconds per second of processor time on one core. So other busy programs do not
-affect it. "Quiet" is a cluster without faults. "Faulty" are clusters that are drawn from seeds, as `quorate sim` draws
-them.
+affect it. "Quiet" is a cluster without faults. "Faulty" are clusters that are drawn from seeds, as `scripts/simulate`
+draws them.
 """
 
 from __future__ import annotations
@@ -10,11 +10,12 @@ from __future__ import annotations
 import sys
 from time import process_time
 
+from simulator.options import Options
+from simulator.random_cluster import draw
+from simulator.run import run
+
 from figures import exit_status, report
 from quorate.core.authority.timings import PROFILES
-from quorate.sim.options import Options
-from quorate.sim.random_cluster import draw
-from quorate.sim.run import run
 
 NODES = 5
 SEEDS = range(8)

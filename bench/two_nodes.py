@@ -19,6 +19,10 @@ import argparse
 import sys
 import time
 
+from simulator.options import Options
+from simulator.stories.storage_stories import holder
+from simulator.world import World
+
 from figures import exit_status, report, report_runs
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import outages
@@ -27,9 +31,6 @@ from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.model.base import replace
-from quorate.sim.options import Options
-from quorate.sim.stories.storage_stories import holder
-from quorate.sim.world import World
 
 LAB = "bench-two"
 SIM_START_S = 0.06

@@ -21,6 +21,7 @@ from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
 from quorate.control.execution.access import Caller, Role
 from quorate.node.service.resource_types import InstalledTypes
+from quorate.resources.ocf import metadata
 
 LONGEST_STEP_S = 0.06
 METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'
@@ -41,8 +42,8 @@ async def until(holds: Callable[[], object]) -> None:
 @pytest.fixture
 def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The agent `ocf:site:app`. As long as the file `hang` exists, it notes its process id there and waits."""
-    monkeypatch.setattr(ocf_metadata, "ROOT", tmp_path / "ocf")
-    monkeypatch.setattr(ocf_metadata, "ANSWER_LIMIT_S", 100)
+    monkeypatch.setattr(metadata, "ROOT", tmp_path / "ocf")
+    monkeypatch.setattr(metadata, "ANSWER_LIMIT_S", 100)
     path = tmp_path / "ocf/resource.d/site/app"
     path.parent.mkdir(parents=True)
     hang = path.with_name("hang")

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_in_memory import NodeInMemory
 from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
+from twins.store_memory import Fault
 
 from quorate.api import text_views
 from quorate.api.listeners.identity import TlsPaths
@@ -24,7 +25,6 @@ from quorate.model.nodes import NodeIntent
 from quorate.model.problems import error
 from quorate.model.resources.workload import Assignment, GroupFact, ResourceFact
 from quorate.model.versions import Software
-from quorate.ports.store_memory import Fault
 
 NAMELESS = b'{"nam": 1, "preferred_owners": "x"}'
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from servers.rest_server import ME, Rest, codes, rest_server
 from starlette.routing import Route
+from twins.store_memory import Call, Fault
 
 from quorate.api.app import MAX_LOGGED_CHARACTERS, MAX_SIMULTANEOUS_JOINS, build_app
 from quorate.api.forwarding import Forwarder
@@ -23,7 +24,6 @@ from quorate.api.routes import (
 from quorate.control.execution.access import Role, local_caller
 from quorate.model import keys
 from quorate.model.shared_keys import KeyChange
-from quorate.ports.store_memory import Call, Fault
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from pathlib import Path
 import httpx2
 import pytest
 from servers.rest_server import Rest, codes, rest_server
+from twins.store_memory import Call, Fault
 
 from quorate.adapters import pki
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
@@ -25,7 +26,6 @@ from quorate.model.records import Delete, Put
 from quorate.model.sessions import Password
 from quorate.model.users import UserCertificate
 from quorate.model.versions import LOWEST_RELEASE, RELEASE, VERSION
-from quorate.ports.store_memory import Call, Fault
 from quorate.wire.join_token import decode_token
 
 PASSWORD = {"password": "correct horse battery", "role": "administrator"}

@@ -12,6 +12,8 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from servers.rest_server import codes
 from starlette.routing import Route
+from twins.store_engine import MAX_TXN_OPS
+from twins.store_memory import Fault
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
@@ -27,8 +29,6 @@ from quorate.model.base import replace
 from quorate.model.line_limit import MAX_LINES
 from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S
 from quorate.model.users import UserCertificate
-from quorate.ports.store_engine import MAX_TXN_OPS
-from quorate.ports.store_memory import Fault
 from quorate.wire.backup_archive import read_archive
 
 PASSWORD = "correct horse battery"

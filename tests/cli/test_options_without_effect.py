@@ -17,9 +17,6 @@ from quorate.cli.main import main
         ("cluster backup --to FILE --pass-phrase --pass-phrase-file FILE", "--pass-phrase"),
         ("group maintenance web --off --for 2h", "--for"),
         ("token create --quiet --json", "--json"),
-        ("sim --seed 1 --seeds 2", "--seeds"),
-        ("sim --seed 1 --json", "--json"),
-        ("sim --seeds 1 --trace", "--trace"),
     ],
 )
 def test_option_that_has_no_effect_is_refused(words: str, option: str) -> None:

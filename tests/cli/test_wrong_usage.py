@@ -25,7 +25,6 @@ CODES = {
     "set group/web": "object_without_values",
     "node join -": "option_missing",
     "token create --nope": "option_unknown",
-    "sim --trace": "option_without_effect",
     "resource copy a b --call x": "pair_form",
     "fence create pdu --agent a --secret-file a=/dev/null": "secret_file_empty",
     "fence create pdu --agent a --secret-file a=/nowhere": "file_not_readable",

@@ -6,6 +6,7 @@ import asyncio
 
 import pytest
 from in_memory.two_nodes import TwoNodes
+from twins.store_memory import Fault
 
 from quorate.api.routes import ROUTES
 from quorate.client import (
@@ -20,7 +21,6 @@ from quorate.client import (
 from quorate.client.async_cluster import is_repeatable
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent
-from quorate.ports.store_memory import Fault
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import NewGroup
 from quorate.schema.history import PastChanges

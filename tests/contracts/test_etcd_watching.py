@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import pytest
+from twins.store_memory import Call, Fault, MemoryStore
 
 from quorate.adapters.etcd.errors import NoAnswer, NotSent, Refused
 from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchResponse
 from quorate.adapters.etcd.watching import WatchBroken, WatchState, range_end
 from quorate.model.records import Put
 from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreUnavailable
-from quorate.ports.store_memory import Call, Fault, MemoryStore
 
 PUT = [Put("/k", b"")]
 

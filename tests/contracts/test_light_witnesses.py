@@ -13,13 +13,13 @@ from typing import Protocol
 import pytest
 from servers.object_servers import Kind, ObjectServers, running_servers, write_credentials
 from servers.tcp_proxy import TcpProxy
+from twins.light_witness_memory import MemoryWitness
 
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 from quorate.adapters.quorum_storage.witness_share import KEPT_GENERATIONS, Share
 from quorate.model.base import encode
 from quorate.model.quorum.light_witness import BOTH, MAX_RECORD_BYTES, LightRecord
 from quorate.ports.light_witness import LightWitness, WitnessLost
-from quorate.ports.light_witness_memory import MemoryWitness
 
 
 class World(Protocol):

@@ -13,13 +13,13 @@ from typing import Protocol
 
 import pytest
 from servers.iscsi_target import OpenDisk, Target, running_target
+from twins.quorum_storage_memory import MemoryStorage
 
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.block_device import RENEWALS, STARTS, BlockDevice, ClaimKey
 from quorate.adapters.quorum_storage.directory import Directory
 from quorate.files.mounts import Mount, mount_of
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Progress, QuorumStorage, StorageLost
-from quorate.ports.quorum_storage_memory import MemoryStorage
 
 CLUSTER = "c-1"
 NOTHING = Progress()

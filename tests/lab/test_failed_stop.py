@@ -13,7 +13,7 @@ from quorate.lab.cluster import Lab
 pytestmark = pytest.mark.etcd
 
 LIMIT_S = 60.0
-TYPE = "quorate.sdk.misbehaving:WillNotEnd"
+TYPE = "misbehaving_types:WillNotEnd"
 
 
 @pytest.fixture(scope="module")

@@ -177,7 +177,7 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
 
     quorate_output(lab, 1, "group", "create", "bad", "--preferred", "node1")
     quorate_output(
-        *(lab, 1, "resource", "create", "blocker", "--group", "bad", "--type", "quorate.sdk.misbehaving:BlocksOnline"),
+        *(lab, 1, "resource", "create", "blocker", "--group", "bad", "--type", "misbehaving_types:BlocksOnline"),
         *("--deadlock-timeout-ms", "1000", "--restart-action", "0"),
     )
     quorate_output(lab, 1, "group", "online", "bad")
@@ -218,7 +218,7 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     for name in ("one", "two"):
         quorate_output(lab, 1, "group", "create", name, "--preferred", "node1,node2")
     quorate_output(
-        *(lab, 1, "resource", "create", "r", "--group", "one", "--type", "quorate.sdk.misbehaving:HearsEverything"),
+        *(lab, 1, "resource", "create", "r", "--group", "one", "--type", "misbehaving_types:HearsEverything"),
         *("--set", f"file={heard}"),
     )
     quorate_output(lab, 1, "resource", "create", "p", "--group", "one", *A_PROGRAM,
@@ -236,7 +236,7 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     until("it has heard everything", lambda: heard.read_text().splitlines() == everywhere, LIMIT_S)
     logged = (lab.folder / "node1/root/var/log/quorate/service.log").read_text().splitlines()
     (line,) = [json.loads(line) for line in logged if "heard: joining two" in line]
-    assert (line["resource_name"], line["type"]) == ("s", "quorate.sdk.misbehaving:HearsEverything")
+    assert (line["resource_name"], line["type"]) == ("s", "misbehaving_types:HearsEverything")
     quorate_output(lab, 1, "group", "destroy", "one", "--yes")
     quorate_output(lab, 1, "group", "delete", "two")
 

@@ -47,7 +47,7 @@ def lab() -> Iterator[Lab]:
 def test_node_ends_after_its_shutdown_limit_if_a_resource_does_not_stop(lab: Lab) -> None:
     obstacle = lab.folder / "obstacle"
     quorate_output(lab, 1, "group", "create", "app", "--preferred", "node2,node1")
-    words = ("--group", "app", "--type", "quorate.sdk.misbehaving:WillNotEnd", "--set", f"obstacle={obstacle}")
+    words = ("--group", "app", "--type", "misbehaving_types:WillNotEnd", "--set", f"obstacle={obstacle}")
     quorate_output(lab, 1, "resource", "create", "part", *words)
     quorate_output(lab, 1, "group", "online", "app", "--wait")
     assert shown(lab, "group", "show", "app")["owner"] == "node2"

@@ -219,7 +219,7 @@ def test_resource_on_probation_starts_after_the_shown_fault_was_corrected(cluste
 
 
 def test_resource_that_does_not_stop_is_ended_with_the_proposed_command(cluster: Cluster) -> None:
-    make_group(cluster, "--type", "quorate.sdk.misbehaving:WillNotEnd", "--set", f"obstacle={fault(cluster)}")
+    make_group(cluster, "--type", "misbehaving_types:WillNotEnd", "--set", f"obstacle={fault(cluster)}")
     fault(cluster).touch()
     cluster.scenario.cli(1, "group", "move", "app", "--to", "node1")
     solve(cluster, "resource_does_not_stop", way=1)
@@ -249,7 +249,7 @@ def test_group_leaves_a_forbidden_node_with_the_proposed_command(cluster: Cluste
 
 
 def test_failure_inside_a_resource_ends_after_a_repair_and_after_a_restart(cluster: Cluster) -> None:
-    kind = ("--type", "quorate.sdk.misbehaving:FailsInside", "--set", f"fault={fault(cluster)}")
+    kind = ("--type", "misbehaving_types:FailsInside", "--set", f"fault={fault(cluster)}")
     make_group(cluster, *kind, "--embedded-failure-action", "log", "--looks-alive-poll-interval-ms", "500")
     fault(cluster).touch()
     solve(cluster, "embedded_failure", fault(cluster).unlink)
@@ -345,7 +345,7 @@ def token(cluster: Cluster) -> str:
 
 
 def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -> None:
-    make_group(cluster, "--type", "quorate.sdk.misbehaving:WillNotEnd", "--set", f"obstacle={fault(cluster)}")
+    make_group(cluster, "--type", "misbehaving_types:WillNotEnd", "--set", f"obstacle={fault(cluster)}")
     fault(cluster).touch()
     cluster.scenario.cli(1, "node", "evict", "node3")
     lose(cluster, "node2")

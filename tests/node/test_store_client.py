@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import cast
 
 import pytest
+from twins.store_memory import Fault, MemoryStore
 
 from quorate.core.authority.step_context import Answered, CommitRequest, NotExecuted, ReadRequest, Unknown
 from quorate.core.authority.timings import FAST
@@ -30,7 +31,6 @@ from quorate.model.records import (
 from quorate.node import store_client as store_link
 from quorate.node.store_client import PrefixedStore, carry_out
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
-from quorate.ports.store_memory import Fault, MemoryStore
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements

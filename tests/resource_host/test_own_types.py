@@ -166,7 +166,7 @@ def test_code_that_others_can_change_is_refused(folder: Path) -> None:
 
 OWN = """
 from quorate.model.base import replace
-from quorate.sdk.misbehaving import WellBehaved
+from misbehaving_types import WellBehaved
 
 with open("TRACE", "a") as trace:
     trace.write("loaded VERSION\\n")

@@ -7,6 +7,7 @@ import time
 
 import msgspec
 import pytest
+from misbehaving_types import RaisesOnline, WellBehaved
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, check_manifest
@@ -28,7 +29,6 @@ from quorate.resources.storage import nfs_share, samba_share
 from quorate.runtime.overriding import override
 from quorate.sdk import testing
 from quorate.sdk.memory import MemoryContext, World
-from quorate.sdk.misbehaving import RaisesOnline, WellBehaved
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 from quorate.sdk.testing import ConformanceFailure, check_conformance, run_calls
 
@@ -117,7 +117,7 @@ def test_every_built_in_type_is_found_by_its_name_and_has_a_valid_manifest(name:
 
 def test_resource_type_is_found_by_its_wsfc_name_or_by_module_and_class() -> None:
     assert find_type("IP Address") is IpAddress
-    assert find_type("quorate.sdk.misbehaving:WellBehaved") is WellBehaved
+    assert find_type("misbehaving_types:WellBehaved") is WellBehaved
     for wrong in ("nonsense", "quorate.nonsense:Type", "os:getpid"):
         with pytest.raises(UnknownType):
             find_type(wrong)

@@ -1,17 +1,16 @@
 """Each rule is broken on purpose, and the checkers must notice it: with random seeds, or with a story for this rule.
 
 `pytest -rP` prints the seed or the story that showed the broken rule. If a broken rule needs more than `SEEDS` random
-clusters, it has a story in `quorate.sim.stories.stories`.
+clusters, it has a story in `simulator.stories.stories`.
 """
 
 from __future__ import annotations
 
 import pytest
-
-from quorate.sim.broken_rules.rules import BrokenRule
-from quorate.sim.random_cluster import draw
-from quorate.sim.run import run
-from quorate.sim.stories.stories import STORIES, Story
+from simulator.broken_rules.rules import BrokenRule
+from simulator.random_cluster import draw
+from simulator.run import run
+from simulator.stories.stories import STORIES, Story
 
 SEEDS = 60
 

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from simulator.options import Options
+from simulator.stories.scripts import coordinator, isolate
+from simulator.world import World
+
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.core.incidents.recorder import IncidentRecorder
-from quorate.sim.options import Options
-from quorate.sim.stories.scripts import coordinator, isolate
-from quorate.sim.world import World
 
 CUT_S, HEALED_S = 20.0, 26.0
 

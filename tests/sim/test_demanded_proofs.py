@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import pytest
 from in_soak import first
+from simulator.broken_rules.rules import BrokenRule
+from simulator.options import Options
+from simulator.stories import proof_scripts
+from simulator.stories.stories import BASE, Story
 
 from quorate.core.authority.timings import FAST
 from quorate.model.base import replace
-from quorate.sim.broken_rules.rules import BrokenRule
-from quorate.sim.options import Options
-from quorate.sim.stories import proof_scripts
-from quorate.sim.stories.stories import BASE, Story
 
 
 def suspended(seed: int) -> Story:

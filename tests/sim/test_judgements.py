@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import pytest
+from simulator.checkers import Violation
+from simulator.faults import inject, touched
+from simulator.options import Fault, FaultKind, Options
+from simulator.run import judge
+from simulator.world import World
 
 from quorate.core.authority.timings import FAST
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent
-from quorate.sim.checkers import Violation
-from quorate.sim.faults import inject, touched
-from quorate.sim.options import Fault, FaultKind, Options
-from quorate.sim.run import judge
-from quorate.sim.world import World
 
 CALM = Options(seed=5, nodes=5, groups=2, timings=FAST, end_s=30.0, quiet_after_s=30.0, nothing_ends=True)
 

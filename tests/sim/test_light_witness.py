@@ -6,9 +6,9 @@ from collections import Counter
 
 import pytest
 from in_soak import first
+from simulator.light_witness import Broke, Broken, TwoAndWitness
 
 from quorate.model.quorum.light_witness import BOTH, LightRecord
-from quorate.sim.light_witness import Broke, Broken, TwoAndWitness
 
 BLOCK = 250
 CAUGHT_WITHIN = 1500

@@ -8,10 +8,10 @@ from collections import Counter
 
 import pytest
 from in_soak import first
+from simulator.random_cluster import draw
+from simulator.run import replay_command, run
 
 from quorate.model.base import replace
-from quorate.sim.random_cluster import draw
-from quorate.sim.run import replay_command, run
 
 SEEDS = 60
 BATCHES = 12
@@ -48,8 +48,8 @@ def test_same_seed_gives_the_same_run() -> None:
 def test_same_seed_gives_the_same_run_in_every_process() -> None:
     """Each process orders sets of strings differently: seed 92 failed in a run of a thousand seeds, but not alone."""
     code = """if True:
-        from quorate.sim.random_cluster import draw
-        from quorate.sim.run import run
+        from simulator.random_cluster import draw
+        from simulator.run import run
         print(run(draw(92, end_s=15.0), trace=True).log)"""
     histories = {
         subprocess.run(

@@ -6,9 +6,8 @@ from collections import Counter
 
 import pytest
 from in_soak import first
-
-from quorate.sim.replication.database import ReplicatedDatabase
-from quorate.sim.replication.rules import Broke, Broken
+from simulator.replication.database import ReplicatedDatabase
+from simulator.replication.rules import Broke, Broken
 
 BLOCK = 100
 CAUGHT_WITHIN = 5000

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 from in_soak import first
+from simulator.options import Options
+from simulator.run import judge
+from simulator.stories import network_scripts as scripts
+from simulator.stories.scripts import coordinator
+from simulator.world import World
 
 from quorate.core.authority.timings import DEFAULT, Pace
-from quorate.sim.options import Options
-from quorate.sim.run import judge
-from quorate.sim.stories import network_scripts as scripts
-from quorate.sim.stories.scripts import coordinator
-from quorate.sim.world import World
 
 BEGIN_S = 8.0
 NEAR_S = DEFAULT.suspicion_s

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from simulator.options import Options
+from simulator.stories.scripts import coordinator
+from simulator.world import World
+
 from quorate.model.membership import MemberRecord
-from quorate.sim.options import Options
-from quorate.sim.stories.scripts import coordinator
-from quorate.sim.world import World
 
 DECLARED_WITHIN_S = 5.0
 

@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from simulator.options import Options
+from simulator.stories.scripts import leave
+from simulator.world import World
+
 from quorate.control.nodes.rebuild_member import older_problem
 from quorate.control.queries.stale_data import SILENT_S
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Problem
-from quorate.sim.options import Options
-from quorate.sim.stories.scripts import leave
-from quorate.sim.world import World
 
 
 @dataclass

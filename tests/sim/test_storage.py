@@ -6,16 +6,16 @@ from collections import Counter
 
 import pytest
 from in_soak import first
+from simulator.options import Options
+from simulator.random_cluster import draw_with_storage, draw_with_witness
+from simulator.run import judge, replay_command, run
+from simulator.stories.storage_stories import STORAGE_STORIES, StorageStory
+from simulator.world import World
 
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.records import Put
-from quorate.sim.options import Options
-from quorate.sim.random_cluster import draw_with_storage, draw_with_witness
-from quorate.sim.run import judge, replay_command, run
-from quorate.sim.stories.storage_stories import STORAGE_STORIES, StorageStory
-from quorate.sim.world import World
 
 SEEDS = 48
 BATCHES = 8

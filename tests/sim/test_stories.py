@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 from in_soak import first
+from simulator.random_cluster import draw
+from simulator.run import run
+from simulator.stories import heartbeat_scripts
+from simulator.stories.stories import STORIES, Story
 
 from quorate.model.base import replace
-from quorate.sim.random_cluster import draw
-from quorate.sim.run import run
-from quorate.sim.stories import heartbeat_scripts
-from quorate.sim.stories.stories import STORIES, Story
 
 CORPUS = (0, 122, 42, 46, 93, 142, 172, 184, 186, 195, 223, 294, 376, 92)
 """Seeds that once failed. Some of these failures also have their own test, because a seed gives another run when the

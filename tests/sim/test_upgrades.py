@@ -7,9 +7,8 @@ from collections.abc import Iterable
 
 import pytest
 from in_soak import first
-
-from quorate.sim.random_cluster import draw_with_upgrades
-from quorate.sim.run import run
+from simulator.random_cluster import draw_with_upgrades
+from simulator.run import run
 
 SHORT = (1, 17, 19)
 """Seeds of small clusters, which need little time."""

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Final
 
 ROOT: Final = Path(__file__).parents[2]
-TEST_EQUIPMENT: Final = ("sim", "lab", "sdk/testing.py", "sdk/misbehaving.py")
-"""Made for tests, like every in-memory twin of a port."""
+TEST_EQUIPMENT: Final = ("lab", "sdk/testing.py")
+"""Made for the tests of users."""
 FOR_OTHERS: Final = ("sdk/application.py", "client/cluster.py", "client/async_cluster.py", "client/__init__.py")
 """Made for programs that others write."""
 CALLED_BY_OTHERS: Final = {
@@ -47,7 +47,7 @@ CALLED_BY_OTHERS: Final = {
 
 def of_product(path: Path) -> bool:
     place = str(path.relative_to(ROOT / "src/quorate"))
-    return not place.startswith((*TEST_EQUIPMENT, *FOR_OTHERS)) and not place.endswith("_memory.py")
+    return not place.startswith((*TEST_EQUIPMENT, *FOR_OTHERS))
 
 
 def words(tree: ast.AST) -> Iterator[str]:

@@ -54,7 +54,6 @@ NOUNS = {
     "support-bundle": ("support:support_bundle", "Collect logs, states and settings of all nodes in one archive."),
     "drill": ("drill:drill", "Cause failures on purpose, if no group would stay offline."),
     "lab": ("lab:lab", "Run a test cluster on this machine, and make its nodes fail."),
-    "sim": ("sim:sim", "Test Quorate itself with simulated clusters and failures."),
 }
 """For each noun: the module and the name of its command, and its line of help."""
 

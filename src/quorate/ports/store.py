@@ -10,7 +10,7 @@ A call of the database can raise these errors. Each line says what the error mea
     ├── StoreRefused        the database will never accept this request (too large, wrong form); Quorate has a fault
     └── StoreAlarm          the database protects itself (NOSPACE, CORRUPT); an operator must act
 
-The adapter for etcd is in `adapters.etcd`, and the twin is in `ports.store_memory`.
+The adapter for etcd is in `adapters.etcd`, and the twin is in `twins.store_memory`.
 """
 
 from __future__ import annotations

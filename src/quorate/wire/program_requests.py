@@ -1,8 +1,8 @@
 """Define the requests of programs to the cluster, and the answers.
 
 The programs of a resource send these requests as HTTP over the socket of their resource
-(`resource_host.facilities.program_socket`). The resource host answers some of them itself, and passes the others on to the service
-(`wire.host_channel`).
+(`resource_host.facilities.program_socket`). The resource host answers some of them itself, and passes the others on to
+the service (`wire.host_channel`).
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from in_memory.commands_run import make_group, make_resource, problems_of, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
+from twins.store_memory import Fault
 
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
@@ -35,7 +36,6 @@ from quorate.model.resources.group_data import GroupData, StoredValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
-from quorate.ports.store_memory import Fault
 from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup
@@ -180,7 +180,7 @@ async def test_restore_deletes_under_the_same_rule_as_a_delete_command(world: No
     await make(world, "web")
     archive = await kept(world)
     await make(world, "new")
-    kind = "quorate.sdk.misbehaving:HearsEverything"
+    kind = "misbehaving_types:HearsEverything"
     up = world.view.authority.members[3].record
     for group in ("new", "web"):
         await make_resource(world, f"{group}-all", group, type=kind)

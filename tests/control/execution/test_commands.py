@@ -8,6 +8,7 @@ from functools import partial
 import pytest
 from in_memory.commands_run import Command, make_group, make_resource, problems_of, run
 from in_memory.node_in_memory import NodeInMemory
+from twins.store_memory import Fault
 
 from quorate.control.execution import executor
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
@@ -29,7 +30,6 @@ from quorate.model.nodes import NodeIntent
 from quorate.model.problems import error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.versions import Software
-from quorate.ports.store_memory import Fault
 from quorate.schema.changes import PropertyChange
 from quorate.schema.groups import MoveRequest, NewGroup
 from quorate.schema.nodes import DrainRequest, ResumeRequest

@@ -196,7 +196,7 @@ async def test_property_changes_are_reported_as_events_for_every_class_of_object
 
 @pytest.mark.conformance("RS-07")
 async def test_resource_that_all_nodes_must_delete_cannot_be_deleted_if_a_node_is_down(world: NodeInMemory) -> None:
-    kind = "quorate.sdk.misbehaving:HearsEverything"
+    kind = "misbehaving_types:HearsEverything"
     for name in ("all", "none"):
         await make_resource(world, name, type=kind)
     await world.report_desired_states("web")

@@ -29,7 +29,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
     async with faces_world(tmp_path) as made:
         await make_group(made)
         await make_resource(made, "db")
-        await make_resource(made, "odd", type="quorate.sdk.misbehaving:NotMaintained")
+        await make_resource(made, "odd", type="misbehaving_types:NotMaintained")
         await made.assign("web", 1)
         await run(made, lambda v, o: groups.group_online(v, "web", o))
         await made.report_desired_states("web")

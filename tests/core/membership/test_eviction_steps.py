@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from in_memory.small_views import Cluster
+from twins.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 
 from quorate.control.nodes.properties import weight_problems
 from quorate.core.authority.membership import Membership
@@ -27,7 +28,6 @@ from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
 from quorate.model.records import Change, Delete, Position, Put, Unchanged
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.shared_keys import KeyChange
-from quorate.ports.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 
 AT = "2027-01-15T08:00:00.000Z"
 

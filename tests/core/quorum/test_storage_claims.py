@@ -11,6 +11,7 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 import pytest
+from twins.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.quorum.storage_claims import (
@@ -27,7 +28,6 @@ from quorate.core.quorum.storage_claims import (
     wanted_mode,
 )
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
-from quorate.ports.quorum_storage_memory import MemoryControl, MemoryStorage
 from quorate.runtime.overriding import override
 
 T = TypeVar("T")

@@ -29,12 +29,10 @@ LONGEST_CALLBACK_S = 0.5
 """The sentinel kills a service that makes no progress for about a second."""
 
 _PRODUCT = "/src/quorate/"
-_NO_SERVERS = ("cli/", "lab/", "sim/", "client/", "node/setup/", "sdk/testing")
+_NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing")
 """Commands for people have an event loop, too, but nothing else waits for it."""
-_ON_PURPOSE = (
-    "sdk/misbehaving",
-    "resource_host/own_code",  # no code of the type may run while its processes are killed
-)
+_ON_PURPOSE = "resource_host/own_code"
+"""No code of the type may run while its processes are killed."""
 _FOLDERS_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
 
 

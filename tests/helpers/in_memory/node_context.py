@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from twins.store_memory import MemoryClient, MemoryStore
+
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership
 from quorate.core.network.discovery import timings_of
@@ -18,7 +20,6 @@ from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.node.store_client import PrefixedStore
-from quorate.ports.store_memory import MemoryClient, MemoryStore
 from quorate.telemetry import Measurements
 
 CLUSTER = ClusterSpec(id="c-1", name="alpha")

@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
+from twins.store_memory import MemoryClient, MemoryStore
+
 from quorate.adapters import pki, sealing
 from quorate.certificates import read_certificate
 from quorate.control.events.stream import EventBus
@@ -45,7 +47,6 @@ from quorate.node.service.support_data import SupportData
 from quorate.ports.alerts import MemoryAlertSender
 from quorate.ports.fencing import MemoryAgents
 from quorate.ports.secret_keys import SecretKeys
-from quorate.ports.store_memory import MemoryClient, MemoryStore
 from quorate.schema.events import Event
 from quorate.schema.probes import ProbePlan, SentProbes
 from quorate.schema.support import MachineDescription

@@ -10,10 +10,10 @@ import asyncio
 from typing import Protocol
 
 from servers.tcp_proxy import TcpProxy
+from twins.store_memory import Fault, MemoryStore
 
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.ports.store import Store
-from quorate.ports.store_memory import Fault, MemoryStore
 
 
 class World(Protocol):

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
 import pytest
+from twins.store_memory import MemoryStore
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership
@@ -19,7 +20,6 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
 from quorate.ports.store import Store
-from quorate.ports.store_memory import MemoryStore
 from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel

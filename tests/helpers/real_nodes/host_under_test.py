@@ -204,7 +204,7 @@ class SentinelEnd:
 
 
 def open_misbehaving(name: str, resource_id: str = "r", **fields: Any) -> Open:
-    return Open(resource_id, f"quorate.sdk.misbehaving:{name}", name, {}, **fields)
+    return Open(resource_id, f"misbehaving_types:{name}", name, {}, **fields)
 
 
 def open_program(command_line: str, resource_id: str = "r", **times: int) -> Open:

@@ -11,6 +11,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
+from twins.store_memory import Call, Fault
 
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.groups import group as groups
@@ -18,7 +19,6 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.program_locks import MAX_LOCKS, ProgramLocks
 from quorate.model import keys
 from quorate.node.service.program_requests import ProgramRequests
-from quorate.ports.store_memory import Call, Fault
 from quorate.schema.quorum import QuorumRequest
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, ProgramAnswer, ProgramRequest

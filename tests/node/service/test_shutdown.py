@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_context import SmallNode
 from in_memory.task_context import REPORT
+from twins.store_memory import Fault
 
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model import keys
@@ -20,7 +21,6 @@ from quorate.model.resources.workload import Assignment, GroupSpec, ResourceSpec
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.shutdown import Shutdown
-from quorate.ports.store_memory import Fault
 
 
 class Node(SmallNode):

@@ -16,7 +16,7 @@ from quorate.node.tasks.type_reports import TypeReportTask
 
 OWN = """
 from quorate.model.base import replace
-from quorate.sdk.misbehaving import WellBehaved
+from misbehaving_types import WellBehaved
 
 class Own(WellBehaved):
     manifest = replace(WellBehaved.manifest, name="own")

@@ -2,8 +2,8 @@
 
 A probe asks if another machine has an address: a neighbour solicitation from the unspecified address to the
 solicited-node group. An announcement is an unsolicited neighbour advertisement to all machines of the network, which
-replaces the hardware address that they remember. All packets include their Ethernet and IPv6 headers. `adapters.kernel.arp` makes
-such packets for IPv4.
+replaces the hardware address that they remember. All packets include their Ethernet and IPv6 headers.
+`adapters.kernel.arp` makes such packets for IPv4.
 """
 
 from __future__ import annotations

@@ -3,7 +3,8 @@
 A probe sends PROBES questions, spread over its time limit. The probe listens for other machines that claim the address
 or also probe for it. RFC 5227 waits for seconds. A failover cannot wait so long. Therefore the time limit of a probe is
 a setting, and silence does not prove that the address is free. The lease proves that no other node has the address.
-IPv4 uses the packets of ARP, and IPv6 uses the packets of neighbour discovery (`adapters.kernel.arp`, `adapters.kernel.ndp`).
+IPv4 uses the packets of ARP, and IPv6 uses the packets of neighbour discovery (`adapters.kernel.arp`,
+`adapters.kernel.ndp`).
 
 The address guard does not stop packet sockets. Therefore `announce` asks its caller before every packet if this packet
 may be sent.

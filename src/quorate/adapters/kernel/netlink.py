@@ -1,8 +1,9 @@
 """Read and write netlink messages, with which programs talk to the Linux kernel (man 7 netlink).
 
 A message is a header of 16 bytes and a body. An attribute is length, kind and value, padded to four bytes. This module
-has only the parts that all netlink families share. `adapters.kernel.packet_filter_rules` and `adapters.kernel.interfaces` add the messages
-of their families. The sentinel loads this module, so this module uses only Python's standard library.
+has only the parts that all netlink families share. `adapters.kernel.packet_filter_rules` and
+`adapters.kernel.interfaces` add the messages of their families. The sentinel loads this module, so this module uses
+only Python's standard library.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The address guard: the kernel lets service addresses answer only as long as the lease (design §2(b)).
 
-`adapters.kernel.packet_filter_rules` builds atomic batches. The kernel has processed a batch when `send` returns, so the methods
-of this module need not wait for an answer. One renewal moves the end of the lease for all addresses. If nobody renews
-the lease, its element in the kernel's packet filter times out. The addresses then stop answering, even if no process of
-Quorate runs any more.
+`adapters.kernel.packet_filter_rules` builds atomic batches. The kernel has processed a batch when `send` returns, so
+the methods of this module need not wait for an answer. One renewal moves the end of the lease for all addresses. If
+nobody renews the lease, its element in the kernel's packet filter times out. The addresses then stop answering, even if
+no process of Quorate runs any more.
 
     GuardError
     ├── GuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install again

@@ -57,8 +57,8 @@ class ApiServer:
 
     def __init__(self) -> None:
         self._servers: list[asyncio.Server] = []
-        # Each kind of socket counts its connections separately, so that unknown callers on the network cannot use up the
-        # connections of the local root user.
+        # Each kind of socket counts its connections separately, so that unknown callers on the network cannot use up
+        # the connections of the local root user.
         self._local_state, self._remote_state, self._console_state = ServerState(), ServerState(), ServerState()
         self._context: EventContext | None = None
         self._unix_path: Path | None = None

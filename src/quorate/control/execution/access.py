@@ -1,7 +1,8 @@
 """Defines the roles of users, and the caller of a request (design §7).
 
 A node can forward the request of a caller whom it has identified. It names this caller and the role in the request, and
-the other node checks the role again. `api.listeners.identity` reads the certificates and sockets by which callers are identified.
+the other node checks the role again. `api.listeners.identity` reads the certificates and sockets by which callers are
+identified.
 """
 
 from __future__ import annotations

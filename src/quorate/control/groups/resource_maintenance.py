@@ -1,9 +1,9 @@
 """Begin and end the maintenance of one resource, while people work on it (behaviours 03 §14.2).
 
-During the maintenance, `resource_host.lifecycle.state_machine` ignores failed health checks of the resource. If the resource ends
-for another reason, it is restarted as usual. The maintenance is valid only under the group's present assignment. So the
-maintenance ends with a move, a failover or a restart of the node. The next change of the group's intent removes the old
-record of the maintenance.
+During the maintenance, `resource_host.lifecycle.state_machine` ignores failed health checks of the resource. If the
+resource ends for another reason, it is restarted as usual. The maintenance is valid only under the group's present
+assignment. So the maintenance ends with a move, a failover or a restart of the node. The next change of the group's
+intent removes the old record of the maintenance.
 """
 
 from __future__ import annotations

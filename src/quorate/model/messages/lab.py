@@ -1,4 +1,4 @@
-"""Messages about test clusters (`quorate lab` and the demo) and about simulated clusters (`quorate sim`)."""
+"""Messages about test clusters (`quorate lab` and the demo)."""
 
 from __future__ import annotations
 
@@ -7,11 +7,6 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
-    "branches_not_exercised": Message(
-        "these branches of the rules are not tested often enough: {branches}",
-        cause="The simulated failures have used these branches too rarely, so a fault in them could stay unknown.",
-        remedy="change how often each failure occurs, in src/quorate/sim/profiles.py",
-    ),
     "check_needs_root": Message(
         "this user cannot make the machine on which the resource type {type} would run",
         cause="With --lab, the type runs on a machine of a lab with its own network and processes. Only root can make "
@@ -175,10 +170,5 @@ PROBLEMS: Final[Messages] = {
         "the prober does not write its record {file}",
         cause="The prober measures how long a service does not answer. It could not start, or the disk is full.",
         remedy="free disk space, then run the demo or the benchmark again",
-    ),
-    "simulation_failed": Message(
-        "the simulated cluster of seed {seed} has failed a check: {problem}",
-        cause="The rules of the cluster have a fault, or the simulation itself.",
-        remedy="repeat the simulation, and see every step: {command}",
     ),
 }

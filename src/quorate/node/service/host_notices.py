@@ -1,8 +1,8 @@
 """Tell resource hosts about changed and deleted resources, so that types can react (behaviours 04 §8.2, decision 0112).
 
-A host compares each specification that it receives with the former one (`resource_host.lifecycle.instance`). So after a change,
-each host gets the specifications of all its open resources that may be affected. The database has no specification of a
-deleted resource any more, so this module remembers the last known specifications.
+A host compares each specification that it receives with the former one (`resource_host.lifecycle.instance`). So after a
+change, each host gets the specifications of all its open resources that may be affected. The database has no
+specification of a deleted resource any more, so this module remembers the last known specifications.
 """
 
 from __future__ import annotations

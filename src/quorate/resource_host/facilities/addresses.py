@@ -1,7 +1,8 @@
 """Add and remove the IP addresses of resources. A resource type uses this module as `context.addresses`.
 
 Before the resource host adds an address to an interface, it checks the lease. Then it registers the address with the
-sentinel and protects it with the packet filter. `resource_host.facilities.processes` starts programs in a similar order.
+sentinel and protects it with the packet filter. `resource_host.facilities.processes` starts programs in a similar
+order.
 
 systemd-networkd and NetworkManager remove addresses that they do not know, and a link can be lost for a moment. Then
 the address is added again in the same order, and the resource notices nothing (decision 0217).

@@ -1,8 +1,8 @@
 """Run the systemd units of resources. A resource type uses this module as `context.units` (decision 0162).
 
 Before the resource host starts a unit, it checks the lease, registers the unit with the sentinel, and writes the
-permission file, without which systemd does not start the unit. `resource_host.facilities.processes` starts programs in a similar
-order.
+permission file, without which systemd does not start the unit. `resource_host.facilities.processes` starts programs in
+a similar order.
 
 The kernel reports the end of a process through a pid handle. So the resource host notices the end of a unit at once,
 without asking systemd again and again.

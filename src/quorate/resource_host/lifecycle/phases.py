@@ -12,7 +12,7 @@ from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 
 class Phase(enum.Enum):
-    """What a resource is doing in its resource host. `resource_host.lifecycle.state_machine` has a table of all phases."""
+    """What a resource is doing in its resource host. `state_machine` has a table of all phases."""
 
     OFFLINE = "offline"
     STARTING = "coming"

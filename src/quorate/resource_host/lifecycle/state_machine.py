@@ -1,9 +1,9 @@
 """Decide what a resource host does next with one resource (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
 
 `step(resource, event, now)` returns the new state and the effects. `deadline(resource)` returns when `Tick` is due.
-Both functions only calculate, and `resource_host.lifecycle.instance` carries out the effects. Commands are not queued: the state
-only records if the resource should be online or offline now. As soon as no function of the resource type is running,
-the resource starts or stops accordingly.
+Both functions only calculate, and `resource_host.lifecycle.instance` carries out the effects. Commands are not queued:
+the state only records if the resource should be online or offline now. As soon as no function of the resource type is
+running, the resource starts or stops accordingly.
 
     phase        what runs     online wanted          offline wanted             terminate, failure, lease over
     OFFLINE      nothing       call online: STARTING  stay                       stay

@@ -31,7 +31,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind,
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.secret_rule import is_secret_name
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.ocf import metadata
+from quorate.resources.ocf import metadata as ocf_metadata
 from quorate.resources.ocf.metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.runtime.child_programs import ChildProgram
@@ -290,7 +290,7 @@ class OcfAgent(SandboxedService):
         return {
             "PATH": f"{PACEMAKER}:{os.defpath}:/usr/sbin:/sbin",
             "HA_SBIN_DIR": str(PACEMAKER),
-            "OCF_ROOT": str(metadata.ROOT),
+            "OCF_ROOT": str(ocf_metadata.ROOT),
             "OCF_RA_VERSION_MAJOR": "1",
             "OCF_RA_VERSION_MINOR": "1",
             "OCF_RESOURCE_INSTANCE": name,

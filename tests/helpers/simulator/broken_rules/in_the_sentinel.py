@@ -1,0 +1,140 @@
+"""Replace parts of a simulated sentinel by broken ones. Each class breaks one rule on purpose."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from quorate.core.authority.lease import Effect, Lease, LeaseMoved
+from quorate.core.authority.messages import Acknowledgement, Peer, Renewal
+from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
+from quorate.node.sentinel.loop import LoopState, SentinelLoop
+from quorate.runtime.overriding import override
+
+
+class LeaseFromReceipt(Lease):
+    """Broken rule: a renewal of the lease counts from the moment when its answer arrives."""
+
+    @override
+    def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
+        return super().renew(replace(renewal, since=now), now)
+
+    @override
+    def acknowledged(self, answer: Acknowledgement, now: float) -> tuple[Effect, ...]:
+        return super().acknowledged(replace(answer, sent_at=now), now)
+
+
+class AcknowledgesWithoutAuthority(Lease):
+    """Broken rule: the coordinator acknowledges heartbeats although it has no authority itself."""
+
+    @override
+    def _may_acknowledge(self, sender: Peer, now: float) -> bool:
+        return self.order.coordinator == self.node or super()._may_acknowledge(sender, now)
+
+
+class AuthorityByAnyAcknowledgement(Lease):
+    """Broken rule: one acknowledgement is enough for the coordinator, whatever votes the other nodes have."""
+
+    @override
+    def _acknowledged_by_all(self) -> float:
+        return max((self.acknowledged_since(peer) for peer in self.order.required), default=0.0)
+
+
+class ConfirmsTooEarly(Lease):
+    """Broken rule: the sentinel confirms that all resources have ended as soon as it begins to end them."""
+
+    @override
+    def _end(self, reason: str, now: float) -> tuple[Effect, ...]:
+        self.ended = self.order.incarnation
+        return super()._end(reason, now)
+
+
+class KeepsReleasedRole(Lease):
+    """Broken rule: the sentinel confirms that it released the coordinator's role, but still acts as coordinator."""
+
+    @property
+    @override
+    def _role_released(self) -> bool:
+        return False
+
+
+class DelayedIsAlive(PeerSessions):
+    """Broken rule: a heartbeat counts as a sign of life however late it arrives."""
+
+    @staticmethod
+    @override
+    def _is_fresh(envelope: Envelope, now: float, limit_s: float) -> bool:
+        return True
+
+
+class ComparesClocks(PeerSessions):
+    """Broken rule: the age of a heartbeat is judged by the clock of its sender."""
+
+    def __init__(self, own: int) -> None:
+        super().__init__(own)
+        self._differences: dict[int, float] = {}
+
+    @override
+    def heartbeat(
+        self,
+        envelope: Envelope,
+        node: int,
+        sender_identity: SenderIdentity,
+        sent_at: float,
+        network: str,
+        now: float,
+        limit_s: float,
+    ) -> Receipt:
+        first = self._differences.setdefault(envelope.session, now - sent_at)
+        receipt = super().heartbeat(envelope, node, sender_identity, sent_at, network, now, limit_s)
+        return receipt if abs(now - sent_at - first) <= limit_s else Receipt(proves_peer_alive=False, answer=False)
+
+
+class FirstContactReplaces(PeerSessions):
+    """Broken rule: the first heartbeat of a session replaces the present session for good, without proof."""
+
+    def __init__(self, own: int) -> None:
+        super().__init__(own)
+        self._replaced: set[int] = set()
+
+    @override
+    def heartbeat(
+        self,
+        envelope: Envelope,
+        node: int,
+        sender_identity: SenderIdentity,
+        sent_at: float,
+        network: str,
+        now: float,
+        limit_s: float,
+    ) -> Receipt:
+        if envelope.session in self._replaced:
+            return Receipt(proves_peer_alive=False, answer=False)
+        present = self.current(node)
+        first = envelope.to_session == 0 and envelope.session != present
+        if first:
+            envelope = replace(envelope, to_session=self.own, echo_sent_at=now)
+        receipt = super().heartbeat(
+            envelope, node, SenderIdentity(sender_identity.incarnation, ""), sent_at, network, now, limit_s
+        )
+        if self.current(node) != present:
+            self._replaced.add(present)
+        return replace(receipt, proves_peer_alive=receipt.proves_peer_alive and not first)
+
+
+class LosesLargePackets(SentinelLoop):
+    """Broken rule: every network that carries heartbeats counts as one that also carries large packets."""
+
+    @override
+    def networks_to(self, node: int, now: float) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        working, _ = super().networks_to(node, now)
+        return working, working
+
+
+class LeaseFromNextProgram(SentinelLoop):
+    """Broken rule: the next program of a sentinel begins a new lease, instead of continuing the former one."""
+
+    @override
+    def resume(self, state: LoopState, now: float) -> None:
+        super().resume(state, now)
+        self.lease.lease_until = now + self.timings.lease_s
+        self._outputs.append(LeaseMoved(self.lease.order.incarnation, self.lease.lease_until))

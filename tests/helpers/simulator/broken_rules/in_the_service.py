@@ -1,0 +1,221 @@
+"""Replace parts of a simulated service or database member by broken ones. Each class breaks one rule on purpose."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable
+
+from quorate.core.authority.admission import Admissions
+from quorate.core.authority.authority_view import AuthorityView, Known
+from quorate.core.authority.cluster_formation import Formation
+from quorate.core.authority.connectivity import Remedy, Resign
+from quorate.core.authority.coordinator_handover import Handover
+from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.membership import Membership, Step
+from quorate.core.authority.messages import Peer, Renewal, Report
+from quorate.core.authority.step_context import Answered, CommitRequest, Outcome, Request, StepContext
+from quorate.model import keys
+from quorate.model.base import decode, encode, replace
+from quorate.model.base import replace as changed
+from quorate.model.membership import CoordinatorRecord, MemberRecord
+from quorate.model.quorum.member_log import MemberLog
+from quorate.model.records import Committed, KeyValue, Position, Snapshot
+from quorate.model.resources.workload import NO_FLAGS, GroupSpec, ResourceFlags, ResourceState
+from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.runtime.overriding import override
+from simulator.member_disk import MemberDisk
+
+# -------------------------------------------------------------------- the node's own membership
+
+
+class RenewsWhileSuspected(Membership):
+    """Broken rule: a suspected node renews its lease by reading the database, without clearing the suspicion."""
+
+    @override
+    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[str]) -> Step:
+        known = view.members.get(self.node)
+        if known is not None:
+            view.members[self.node] = Known(_unsuspected(known.record), known.revision)
+        return super().step(now, view, report, busy)
+
+    @override
+    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        if isinstance(outcome, Answered) and isinstance(outcome.result, Snapshot):
+            items = tuple(
+                replace(item, value=encode(_unsuspected(decode(item.value, MemberRecord))))
+                if item.key == keys.member(self.node)
+                else item
+                for item in outcome.result.items
+            )
+            outcome = replace(outcome, result=replace(outcome.result, items=items))
+        return super().answered(request, outcome, now, view)
+
+
+def _unsuspected(record: MemberRecord) -> MemberRecord:
+    suspected = record.suspicion is not None and not record.suspicion.must_leave
+    return changed(record, suspicion=None) if suspected else record
+
+
+class AdoptsOldAnswers(Membership):
+    """Broken rule: an old answer of the database overwrites newer member records."""
+
+    @override
+    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        renewal = super().answered(request, outcome, now, view)
+        if isinstance(outcome, Answered):
+            result = outcome.result
+            for item in result.items if isinstance(result, Snapshot) else result.current:
+                if item.key.startswith(keys.MEMBER):
+                    record = decode(item.value, MemberRecord)
+                    view.members[record.node] = Known(record, item.mod_revision)
+        return renewal
+
+
+class KeepsRoleAfterRelease(Membership):
+    """Broken rule: the service continues to act as coordinator after its sentinel has released the role."""
+
+    @override
+    def leads(self, view: AuthorityView, report: Report) -> bool:
+        return super().leads(view, dataclasses.replace(report, released_epoch=0))
+
+
+# -------------------------------------------------------------------- other nodes
+
+
+class WaitsHalf(Membership):
+    """Broken rule: a node is declared down after half of the wait, because the wait seems to have begun earlier."""
+
+    @override
+    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        return super().answered(request, outcome, now - self.timings.declaration_wait_s / 2, view)
+
+
+class ForgetsUnknownOutcomes(Membership):
+    """Broken rule: a transaction of unknown outcome that declares a node down or admits it counts as refused."""
+
+    @override
+    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        if not isinstance(outcome, Answered) and request.purpose.startswith(("declare", "admit")):
+            outcome = Answered(now, Committed(view.position, succeeded=False))
+        return super().answered(request, outcome, now, view)
+
+
+class IgnoresExpulsionLimit(Membership):
+    """Broken rule: nodes are declared down however many were declared down recently."""
+
+    @override
+    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[str]) -> Step:
+        view.expulsions_left = None
+        return super().step(now, view, report, busy)
+
+
+class RecordsSuspicionTooEarly(Suspicions):
+    """Broken rule: a suspicion is recorded before the sentinel has confirmed that it stopped acknowledging the node."""
+
+    @override
+    def advance(self, context: StepContext, silent: frozenset[Peer], *, takeover: bool) -> None:
+        for suspicion in self.by_peer.values():
+            suspicion.order_serial = 1  # every sentinel has confirmed an order with this serial
+        super().advance(context, silent, takeover=takeover)
+
+
+class AcknowledgesTooEarly(Suspicions):
+    """Broken rule: a node that is heard again is acknowledged, although the request to declare it down was sent."""
+
+    @override
+    def forget_heard(self, context: StepContext, silent: frozenset[Peer]) -> None:
+        for peer, suspicion in self.by_peer.items():
+            if peer not in silent and not context.has_confirmed_end(peer):
+                suspicion.declaration_sent = False
+        super().forget_heard(context, silent)
+
+
+class AdmitsUncounted(Admissions):
+    """Broken rule: the coordinator needs no acknowledgement of a node that it is admitting."""
+
+    @override
+    def counted(self) -> tuple[Peer, ...]:
+        return ()
+
+
+class FormsRegardless(Formation):
+    """Broken rule: a starting node forms the cluster without waiting, whatever other nodes are recorded as up."""
+
+    @staticmethod
+    @override
+    def _allowed(context: StepContext, old: Known[MemberRecord] | None) -> str:
+        return "regardless"
+
+    @override
+    def _suspect_and_wait(self, context: StepContext, old: Known[MemberRecord], boot_id: str) -> None:
+        self._commit(context, old, "lease_over", boot_id, "regardless")
+
+
+class ResignsToSilentNode(Handover):
+    """Broken rule: a coordinator that does not hear a node believes that this node is better connected, and resigns."""
+
+    @override
+    def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
+        not_heard = up - {context.node} - {heard.peer.node for heard in context.report.heard if not heard.silent}
+        return Resign(min(not_heard)) if not_heard else super()._remedy(context, up)
+
+    @override
+    def take_over(self, context: StepContext, known: Known[CoordinatorRecord], why: str) -> None:
+        self._successor = 0  # the role is not handed to a named node, so any node may take it
+        super().take_over(context, known, why)
+
+
+# -------------------------------------------------------------------- groups
+
+
+class WritesUnguarded(ServiceDecisions):
+    """Broken rule: the writes of a coordinator have no guards, not even its epoch."""
+
+    @override
+    def _ask(self, request: Request) -> None:
+        if isinstance(request, CommitRequest) and request.purpose.startswith(("assign", "suspect", "declare", "admit")):
+            request = replace(request, guards=())
+        super()._ask(request)
+
+
+class IgnoresRequiredProof(ServiceDecisions):
+    """Broken rule: a group starts on another node without the proof that it requires."""
+
+    @override
+    def read_all(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
+        super().read_all(position, [_without_proof(item) for item in items], sent_at)
+
+
+def _without_proof(item: KeyValue) -> KeyValue:
+    if not item.key.startswith(keys.SPEC_GROUP):
+        return item
+    return replace(item, value=encode(changed(decode(item.value, GroupSpec), required_proof="lease")))
+
+
+class ReportsHalfTimeout(ServiceDecisions):
+    """Broken rule: a node reports only half of its watchdog's time-out."""
+
+    @override
+    def report(self, report: Report) -> None:
+        super().report(dataclasses.replace(report, watchdog_s=report.watchdog_s / 2))
+
+
+class IgnoresFailedStop(ServiceDecisions):
+    """Broken rule: a resource that does not stop counts as stopped."""
+
+    @override
+    def host_state(
+        self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
+    ) -> None:
+        super().host_state(group, resource, "offline" if state == "unable_to_stop" else state, detail, flags)
+
+
+# -------------------------------------------------------------------- the node's member of the database
+
+
+class VotesWithOldDisk(MemberDisk):
+    """Broken rule: a database member votes although its disk is older than what other nodes saw of it."""
+
+    @override
+    def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
+        self.runs = True

@@ -1,0 +1,153 @@
+"""List the rules that can be broken on purpose, and the classes that a simulated node is made of."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from quorate.core.authority.admission import Admissions
+from quorate.core.authority.cluster_formation import Formation
+from quorate.core.authority.coordinator_handover import Handover
+from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.lease import Lease
+from quorate.core.authority.membership import Membership
+from quorate.core.network.sessions import PeerSessions
+from quorate.model.base import LocalValue
+from quorate.node.sentinel.loop import SentinelLoop
+from quorate.node.service.decisions.loop import ServiceDecisions
+from simulator.broken_rules import in_the_sentinel as sentinel
+from simulator.broken_rules import in_the_service as service
+from simulator.member_disk import MemberDisk
+
+
+class Parts(LocalValue):
+    """Holds the classes that a simulated node is made of.
+
+    By default a simulated node is made of the classes of a real node. A broken rule replaces some of these classes.
+    """
+
+    sentinel: type[SentinelLoop] = SentinelLoop
+    lease: type[Lease] = Lease
+    sessions: type[PeerSessions] = PeerSessions
+    service: type[ServiceDecisions] = ServiceDecisions
+    membership: type[Membership] = Membership
+    suspicions: type[Suspicions] = Suspicions
+    admissions: type[Admissions] = Admissions
+    formation: type[Formation] = Formation
+    handover: type[Handover] = Handover
+    disk: type[MemberDisk] = MemberDisk
+
+
+class BrokenRule(Enum):
+    """Names a rule that the simulation can break.
+
+    Each entry has the number of the rule in design §4, what is wrong, and the parts that are replaced in every node.
+    """
+
+    LEASE_FROM_RECEIPT = (
+        "1: a renewal counts from the moment when its answer arrives",
+        Parts(lease=sentinel.LeaseFromReceipt),
+    )
+    LEASE_FROM_NEXT_PROGRAM = (
+        "1: the next program of a sentinel begins a new lease",
+        Parts(sentinel=sentinel.LeaseFromNextProgram),
+    )
+    ACK_WITHOUT_AUTHORITY = (
+        "2: the coordinator acknowledges although it has no authority itself",
+        Parts(lease=sentinel.AcknowledgesWithoutAuthority),
+    )
+    RENEW_WHILE_SUSPECTED = (
+        "3: a suspected node renews its lease by reading, and does not clear the suspicion",
+        Parts(membership=service.RenewsWhileSuspected),
+    )
+    AUTHORITY_BY_ANY_ACK = (
+        "4: one acknowledgement is enough, whatever votes the other nodes have",
+        Parts(lease=sentinel.AuthorityByAnyAcknowledgement),
+    )
+    SUSPECT_WHILE_ACKNOWLEDGED = (
+        "5: a suspicion is recorded while the node is still acknowledged",
+        Parts(suspicions=service.RecordsSuspicionTooEarly),
+    )
+    FIRST_CONTACT_REPLACES = (
+        "5: an old first heartbeat that is sent again replaces the living sender for good",
+        Parts(sessions=sentinel.FirstContactReplaces),
+    )
+    DELAYED_IS_ALIVE = (
+        "5: a heartbeat counts as a sign of life however late it arrives",
+        Parts(sessions=sentinel.DelayedIsAlive),
+    )
+    COMPARE_CLOCKS = (
+        "5: the age of a heartbeat is judged by the clock of its sender",
+        Parts(sessions=sentinel.ComparesClocks),
+    )
+    ACK_DURING_DECLARATION = (
+        "6: a node that is heard again is acknowledged although the request to declare it down was sent",
+        Parts(suspicions=service.AcknowledgesTooEarly),
+    )
+    SHORT_WAIT = (
+        "7: a node is declared down after half of the wait",
+        Parts(membership=service.WaitsHalf),
+    )
+    SHORT_RESET = (
+        "7: the time-out of a watchdog counts as half as long",
+        Parts(service=service.ReportsHalfTimeout),
+    )
+    IGNORE_REQUIRED_PROOF = (
+        "7: a group starts on another node without the proof that it requires",
+        Parts(service=service.IgnoresRequiredProof),
+    )
+    IGNORE_EXPULSION_LIMIT = (
+        "7: nodes are declared down however many were declared down recently",
+        Parts(membership=service.IgnoresExpulsionLimit),
+    )
+    FORGET_UNKNOWN = (
+        "8: an unknown outcome counts as a refusal when a node is declared down or admitted",
+        Parts(membership=service.ForgetsUnknownOutcomes),
+    )
+    ADOPT_OLD = (
+        "9: an old answer of the database overwrites newer records",
+        Parts(membership=service.AdoptsOldAnswers),
+    )
+    LOSE_LARGE_PACKETS = (
+        "9: the database uses a path that loses large packets although there is a better one",
+        Parts(sentinel=sentinel.LosesLargePackets),
+    )
+    VOTE_WITH_OLD_DISK = (
+        "9: a member of the database votes although its disk is older than what others saw of it",
+        Parts(disk=service.VotesWithOldDisk),
+    )
+    CONFIRM_BEFORE_END = (
+        "10: a sentinel confirms the end of everything before it has ended",
+        Parts(lease=sentinel.ConfirmsTooEarly),
+    )
+    CONFIRM_LIVING = (
+        "10: an operator confirms that a node is off which is only cut off",
+        Parts(),  # no part of the node is broken: the story `scripts.confirmed_off` makes the mistake
+    )
+    ADMIT_UNCOUNTED = (
+        "11: a node that is being admitted is not counted",
+        Parts(admissions=service.AdmitsUncounted),
+    )
+    ACT_AFTER_RELEASE = (
+        "12: a coordinator acts on after it confirmed that its role is released",
+        Parts(lease=sentinel.KeepsReleasedRole, membership=service.KeepsRoleAfterRelease),
+    )
+    RESIGN_TO_SILENT_NODE = (
+        "12: a coordinator that hears nobody believes that the others are better connected",
+        Parts(handover=service.ResignsToSilentNode),
+    )
+    FORM_REGARDLESS = (
+        "13: a starting node forms the cluster without waiting, whatever nodes are recorded as up",
+        Parts(formation=service.FormsRegardless),
+    )
+    IGNORE_FAILED_STOP = (
+        "14: an owner reports that a group has stopped although a resource does not stop",
+        Parts(service=service.IgnoresFailedStop),
+    )
+    UNGUARDED = (
+        "14: the writes of a coordinator are guarded by nothing, not even by its epoch",
+        Parts(service=service.WritesUnguarded),
+    )
+
+    def __init__(self, description: str, parts: Parts) -> None:
+        self.description = description
+        self.parts = parts

@@ -1,0 +1,68 @@
+"""The replicas of the simulated database: what is on their disks, and what they do."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from quorate.core.replication.durability import InForce
+from quorate.model.resources.replication import Position, Setting
+from simulator.replication.cluster_records import Records
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """One entry of a log. `generation` is that of the primary that has written it."""
+
+    generation: int
+    id: int
+
+
+@dataclass
+class Disk:
+    """What a replica has on its disk."""
+
+    log: tuple[Change, ...] = ()
+    data: str = ""
+    number: int = 0
+    complete: bool = False
+
+
+@dataclass
+class Primary:
+    """A running primary. It may run on although another node is the owner now."""
+
+    node: int
+    number: int
+    generation: int
+    in_force: InForce
+    has: dict[int, int] = field(default_factory=dict)
+    """How many changes each replica has, as far as the primary knows."""
+    acknowledged: int = 0
+    ordered: Setting | None = None
+    """The setting that the service has ordered last, if it is not in force yet."""
+
+
+@dataclass
+class Node:
+    """One node with its replica, and with what it has read of the cluster database."""
+
+    number: int
+    view: Records
+    disk: Disk = field(default_factory=Disk)
+    up: bool = True
+    hangs: bool = False
+    """True if the service of this node does nothing, while its replica works on."""
+    primary: Primary | None = None
+    follows: tuple[int, int] | None = None
+    fits: bool = True
+    """False if this replica has changes that the primary lacks."""
+    old_disk: Disk | None = None
+    ended: int = 0
+    """The number of the assignment under which this node lost power. It needs a new one after that."""
+    answered: int = 0
+    """The revision of this node's last write that was answered. The node decides nothing before it has read that."""
+
+
+def position_of(log: tuple[Change, ...]) -> Position:
+    """Return the position of the newest change in a log."""
+    return (log[-1].generation, len(log)) if log else ()

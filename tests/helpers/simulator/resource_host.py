@@ -1,0 +1,251 @@
+"""Simulate the resource hosts of a node, which start and stop resources and report their states.
+
+The simulated host works like `resource_host/` and `node.service.host_connection`. A new connection between service and
+host begins with the list of all resources. Commands and reports that are on their way are lost if the connection
+breaks. A host that died is started again after all its resources have ended.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.model.resources.workload import ResourceState
+from simulator.local_socket import Pipe
+
+if TYPE_CHECKING:
+    from simulator.node import ProcessName, SimNode
+
+RECONNECT_S = 0.02
+"""How long the service waits before it connects to its host again, as in `node.service.host_connection.RETRY_S`."""
+RESTART_S = 0.25
+"""The time that a new resource host needs to start, in seconds."""
+
+STOP_FAILS_S = 0.75
+"""How long a host tries to stop a resource before it ends the rest by force, as a real resource host does."""
+STOP_FAILED_AGAIN_S = 2.0
+
+State = tuple[str, ResourceState, str]
+RUNNING = frozenset({"online", "starting", "stopping", "unable_to_stop"})
+
+Inventory = dict[str, tuple[ResourceState, str]]
+
+
+class SimHost:
+    """Simulates the shared resource host of one node."""
+
+    def __init__(self, node: SimNode) -> None:
+        self.states: dict[tuple[str, str], ResourceState] = {}
+        """The state of each resource, by group and resource."""
+        self.stuck: dict[tuple[str, str], float] = {}
+        """The time until which a resource does not stop, even if its type tries to stop it. Stories set these times."""
+        self._by_force: dict[tuple[str, str], bool] = {}
+        self.connected = False
+        self.lose_next_command = False
+        """True if the connection must break while the next command is on its way to the host."""
+        self._node = node
+        self._tokens: dict[tuple[str, str], int] = {}
+        self._alive = False
+        self._generation = 0
+        self._broken_until = 0.0
+        self._resources_end_at = 0.0
+        """The time at which the resources of a dead host have ended at the latest; 0.0 while the host lives."""
+        self._looking = False
+        self._reports: Pipe[State | Inventory] = Pipe(node, "service", self._reported)
+        self._commands: Pipe[tuple[str, Command]] = Pipe(node, "host", self._obey)
+
+    # ---------------------------------------------------------------- start and end
+
+    def start(self) -> None:
+        """Start a host without resources."""
+        self._generation += 1
+        self._alive, self._looking, self._resources_end_at = True, False, 0.0
+        self.states.clear()
+        self._tokens.clear()
+
+    def die(self, within_s: float = 0.0, *, restart: bool = True) -> None:
+        """Kill the host (SIGKILL).
+
+        The resources of a killed host end at most `within_s` seconds later, even if the host is stopped.
+        """
+        world = self._node.world
+        end_at = world.now + within_s
+        self._resources_end_at = min(self._resources_end_at, end_at) if self._resources_end_at else end_at
+        self._alive, self._looking = False, False
+        self._generation += 1
+        self.break_connection(0.0)
+        self._later(self._resources_end_at - world.now, self._resources_ended, "kernel")
+        if restart:
+            again = self._resources_end_at - world.now + world.chance.uniform(0.5, 1.5) * RESTART_S
+            self._later(again, self.start, "kernel")
+
+    def power_off(self) -> None:
+        """End the host and all its resources at once."""
+        self._alive = False
+        self._generation += 1
+        self.states.clear()
+        self.break_connection(0.0)
+
+    def _resources_ended(self) -> None:
+        for (group, _), state in self.states.items():
+            if state in RUNNING:
+                self._node.world.checker.deactivated(group, self._node.number)
+        self.states.clear()
+
+    def _later(self, delay: float, action: Callable[[], None], runs: ProcessName = "host") -> None:
+        """Call `action` after `delay` seconds, if the same resource host still runs at that time."""
+        generation = self._generation
+
+        def guarded() -> None:
+            if self._generation == generation:
+                self._node.when_running(runs, again)
+
+        def again() -> None:
+            if self._generation == generation:
+                action()
+
+        self._node.world.after(delay, guarded, self._node)
+
+    # ---------------------------------------------------------------- connection
+
+    def connect(self) -> None:
+        """Connect the service to the host. Try again until they are connected or the service has ended."""
+        node = self._node
+        if node.service.watched_revision == 0 or node.service.loop is None or self.connected:
+            return
+        if self._alive and node.world.now >= self._broken_until and node.running("service"):
+            self.connected = True
+            self._later(0.0, self._greet)
+        else:
+            generation = node.service.generation
+            again = max(RECONNECT_S, node.resumes_at("service") - node.world.now)
+            node.world.after(again, lambda: self.connect() if node.service.generation == generation else None, node)
+
+    def _greet(self) -> None:
+        if self.connected:
+            self._reports.send({resource: (state, "listed") for (_, resource), state in self.states.items()})
+
+    def break_connection(self, for_s: float) -> None:
+        """Break the connection between service and host.
+
+        Messages that are on their way are lost, and the service connects again when it can.
+        """
+        world = self._node.world
+        self._broken_until = max(self._broken_until, world.now + for_s)
+        self.lose_next_command = False
+        self._reports.clear()
+        self._commands.clear()
+        if self.connected:
+            self.connected = False
+            self._node.service.host_contact_lost()
+            self._node.world.after(RECONNECT_S, self.connect, self._node)
+
+    def send(self, group: str, command: Command) -> None:
+        """Send a command from the service to the host. The command is lost if there is no connection."""
+        if not self.connected:
+            return
+        self._commands.send((group, command))
+        if self.lose_next_command:
+            self._node.world.counts[(0, "command to a host lost")] += 1
+            self.break_connection(self._node.world.chance.uniform(0.0, 0.5))
+
+    def _reported(self, reported: State | Inventory) -> None:
+        self._node.service.take_host(reported)
+
+    def _change_state(self, key: tuple[str, str], state: ResourceState, detail: str) -> None:
+        self.states[key] = state
+        if self.connected:
+            self._reports.send((key[1], state, detail))
+
+    # ---------------------------------------------------------------- commands
+
+    def _obey(self, message: tuple[str, Command]) -> None:
+        group, command = message
+        match command:
+            case Respecify(spec=spec):
+                self._by_force[group, spec.id] = spec.stop_failure_action == "end"
+            case BringOnline(spec=spec, token=token):
+                self._by_force[group, spec.id] = spec.stop_failure_action == "end"
+                self._begin((group, spec.id), token)
+            case TakeOffline(resource=resource, token=token) | End(resource=resource, token=token):
+                self._stop((group, resource), token)
+
+    def _begin(self, key: tuple[str, str], token: int) -> None:
+        node, world = self._node, self._node.world
+        if token < self._tokens.get(key, 0) or node.clock() >= node.lease_until:
+            if self.connected:
+                self._reports.send((key[1], "failed", "refused by its host"))
+            return
+        self._tokens[key] = token
+        if self.states.get(key) in RUNNING:
+            self._change_state(key, self.states[key], "runs already")
+            return
+        self.states[key] = "starting"
+        world.checker.activated(key[0], node.number, world.now)
+        self.watch_lease()
+        world.trace(node.number, f"starts {key[0]}/{key[1]} as {token}")
+
+        def up() -> None:
+            if self.states.get(key) == "starting" and self._tokens.get(key) == token:
+                self._change_state(key, "online", "")
+
+        self._later(world.chance.uniform(0.2, 1.0) * world.options.start_s, up)
+
+    def _stop(self, key: tuple[str, str], token: int) -> None:
+        world = self._node.world
+        if token < self._tokens.get(key, 0):
+            return
+        self._tokens[key] = token
+        if self.states.get(key) == "online":
+            world.stopped(self._node, key[0])
+
+        def down() -> None:
+            if world.now < self.stuck.get(key, 0.0) and self.states.get(key) in RUNNING:
+                if self._by_force.get(key, True):
+                    self.stuck.pop(key)
+                    self._later(STOP_FAILS_S, down)
+                    return
+                if self.states[key] != "unable_to_stop":
+                    self._change_state(key, "unable_to_stop", "it does not end")
+                self._later(STOP_FAILED_AGAIN_S, down)
+                return
+            if self.states.get(key) in RUNNING:
+                world.checker.deactivated(key[0], self._node.number)
+            self._change_state(key, "offline", "")
+
+        if self.states.get(key) in RUNNING:
+            self.states[key] = "stopping"
+        self._later(world.chance.uniform(0.2, 1.0) * world.options.stop_s, down)
+
+    # ---------------------------------------------------------------- failures and the end of the lease
+
+    def fail_resource(self) -> None:
+        """Let a random online resource fail."""
+        online = [key for key, state in self.states.items() if state == "online"]
+        if online:
+            self._end(self._node.world.chance.choice(online), "it crashed")
+
+    def watch_lease(self) -> None:
+        """Let the host read the end of the lease by itself (design §2 a)."""
+        if not self._looking:
+            self._looking = True
+            self._later(self._node.true_time(self._node.lease_until) + 0.001 - self._node.world.now, self._look)
+
+    def _look(self) -> None:
+        self._looking = False
+        self.look_at_lease()
+        if any(state in RUNNING for state in self.states.values()):
+            self.watch_lease()
+
+    def look_at_lease(self) -> None:
+        """End all resources if the lease is over."""
+        if self._node.clock() >= self._node.lease_until:
+            for key in [key for key, state in self.states.items() if state in RUNNING]:
+                self._end(key, "its lease expired")
+
+    def _end(self, key: tuple[str, str], why: str) -> None:
+        world = self._node.world
+        world.troubles.failed(key[0], self._node.number)
+        world.checker.deactivated(key[0], self._node.number)
+        self._change_state(key, "failed", why)

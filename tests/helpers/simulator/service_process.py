@@ -1,0 +1,300 @@
+"""Simulate the service of a node, with its real run loop, its requests to the database, and its watch.
+
+The simulation calls each step of the loop. The simulated process works like `node.service` and `node.store_client`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from quorate.core.authority.messages import Order, Renewal, Report
+from quorate.core.authority.step_context import (
+    Answered,
+    CommitRequest,
+    Note,
+    NotExecuted,
+    Outcome,
+    ReadRequest,
+    Request,
+    Unknown,
+)
+from quorate.core.network.paths import PathState
+from quorate.model.records import Committed, Snapshot
+from quorate.model.resources.workload import ResourceState
+from quorate.node.service.decisions.loop import QUIET_STEP_S, ServiceDecisions
+from quorate.node.service.decisions.outputs import (
+    Decided,
+    HostCommand,
+    NeedHost,
+    Prepare,
+    ReplicaOrder,
+    Settled,
+    StoreRequest,
+)
+from simulator.resource_host import Inventory, State
+
+if TYPE_CHECKING:
+    from simulator.node import SimNode
+
+READ_PAUSE_S = 0.1
+"""How long the service waits before it tries to read the database again, as in `node.service.READ_PAUSE_S`."""
+WATCH_RETRY_S = 0.05
+
+
+class SimService:
+    """Simulates the service process of one node.
+
+    `generation` counts how often the service started or ended. Events from before the last start or end are ignored.
+    """
+
+    def __init__(self, node: SimNode) -> None:
+        self.loop: ServiceDecisions | None = None
+        self.generation = 0
+        self.watched_revision = 0
+        self._node = node
+        self._timer = 0
+        self._stepped_at = 0.0
+        self._watch_pending = False
+
+    # ---------------------------------------------------------------- start and end
+
+    def start(self) -> None:
+        """Start the service.
+
+        The sentinel reports to the new service which transactions of the former service have an unknown outcome.
+        """
+        node, world = self._node, self._node.world
+        if not node.powered or node.sentinel.loop is None or self.loop is not None:
+            return
+        self.generation += 1
+        parts = world.options.parts
+        membership = parts.membership(
+            node.number,
+            world.options.node_timings(node.number),
+            boot_id=node.boot_id,
+            new_incarnation=node.new_incarnation,
+            now=node.clock(),
+            suspicions=parts.suspicions,
+            admissions=parts.admissions,
+            formation=parts.formation,
+            handover=parts.handover,
+        )
+        membership.paces = world.options.paces(node.number)
+        ahead_s = (node.number - 1) * world.options.wall_step_s
+        self.loop = parts.service(membership, wall_s=lambda: world.now + ahead_s, now=node.clock())
+        self.loop.update_shared_host(ready=False)
+        self.watched_revision = 0
+        self._watch_pending = False
+        node.channel.connect()
+        self._read_all()
+
+    def die(self, *, restart: bool = True) -> None:
+        """End the service, because it was killed or its connection to the sentinel broke.
+
+        The sentinel starts a new service.
+        """
+        node, world = self._node, self._node.world
+        if restart and self.loop is None:
+            return  # the service has ended already, and a new one is being started
+        self.loop = None
+        self.generation += 1
+        node.channel.service_ended()
+        node.host.break_connection(0.0)
+        node.paused_until["service"] = 0.0
+        if restart:
+            delay = world.options.service_start_s * world.chance.uniform(0.5, 1.5)
+            generation = self.generation
+            world.after(delay, lambda: self.start() if self.generation == generation else None, node)
+
+    @property
+    def ready(self) -> bool:
+        """True if the service has a report of its sentinel and has read the database."""
+        return self.loop is not None and self.loop.sentinel_report is not None and self.watched_revision > 0
+
+    # ---------------------------------------------------------------- inputs
+
+    def take_report(self, report: Report) -> None:
+        """Let the service process a report of its sentinel."""
+        if self.loop is not None:
+            self.loop.report(report)
+            self._node.disk.look(report)
+            self._look()
+
+    def take_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
+        """Let the service process the sentinel's measurements of the paths to other nodes."""
+        if self.loop is not None:
+            self.loop.paths_measured(paths, duplicate_nodes)
+
+    def take_host(self, reported: State | Inventory) -> None:
+        """Let the service process what the resource host reports, as `node.service.hosts` does.
+
+        A host reports the state of one resource, or the list of all its resources.
+        """
+        loop = self.loop
+        if loop is None:
+            return
+        if not isinstance(reported, dict):
+            self._state_seen(*reported)
+            return
+        for resource, (state, detail) in reported.items():
+            self._state_seen(resource, state, detail)
+        if self.loop is loop:
+            loop.hosts_ready = True
+            loop.update_shared_host(ready=True)
+            loop.view.touched_all = True
+            loop.host_lost(frozenset(loop.view.resources) - reported.keys())
+            self.step()
+
+    def _state_seen(self, resource: str, state: ResourceState, detail: str) -> None:
+        loop = self.loop
+        known = loop.view.resources.get(resource) if loop is not None else None
+        if loop is not None and known is not None:
+            loop.host_state(known.record.group, resource, state, detail)
+            self.step()
+
+    def host_contact_lost(self) -> None:
+        """Let the service process the loss of its connection to the resource host."""
+        if self.loop is not None:
+            self.loop.update_shared_host(ready=False)
+            self.loop.contact_lost(frozenset(self.loop.view.resources))
+
+    # ---------------------------------------------------------------- run loop
+
+    def step(self) -> None:
+        """Let the service run a step, carry out the outputs of this step, and set the service's timer."""
+        node, world, loop = self._node, self._node.world, self.loop
+        if loop is None or not node.running("service"):
+            return
+        loop.step(node.clock())
+        for output in loop.take():
+            match output:
+                case Order() | Renewal():
+                    node.channel.send(output)
+                case StoreRequest(id=number, request=request):
+                    self._store_request(number, request)
+                case HostCommand(group=group, command=command):
+                    node.host.send(group, command)
+                case Note(rule=rule, branch=branch):
+                    world.counts[(rule, branch)] += 1
+                case ReplicaOrder():
+                    pass  # the simulated groups have no replicas: `sim.replication` tests these rules
+                case Prepare() | NeedHost() | Settled():
+                    pass
+                case Decided(assignment=assignment):
+                    world.trace(node.number, f"assigns {assignment.group} to {assignment.owner} ({assignment.cause})")
+        if self.loop is not loop:
+            return
+        self._stepped_at = node.clock()
+        self._wait()
+
+    def _look(self) -> None:
+        """Run a step if something has changed or is due, or if the last step was long ago."""
+        loop, now = self.loop, self._node.clock()
+        if loop is None or loop.needs_step(now) or now - self._stepped_at >= QUIET_STEP_S:
+            self.step()
+        else:
+            self._wait()
+
+    def _wait(self) -> None:
+        """Tell the sentinel that the service makes progress, and set the timer."""
+        node, loop = self._node, self.loop
+        if loop is None or not node.running("service"):
+            return
+        node.channel.send(None)
+        now, timings = node.clock(), node.world.options.timings
+        beat = now + (timings.heartbeat_s if loop.needs_step(now) else timings.progress_interval_s)
+        self._set_timer(beat if loop.deadline is None else min(beat, loop.deadline))
+
+    def _set_timer(self, local: float) -> None:
+        self._timer += 1
+        node, world = self._node, self._node.world
+        timer, generation, service_generation = self._timer, node.generation, self.generation
+
+        def fire() -> None:
+            if timer == self._timer and generation == node.generation and service_generation == self.generation:
+                node.when_running("service", self._look)
+
+        world.at(max(world.now + 1e-5, node.true_time(local)), fire)
+
+    # ---------------------------------------------------------------- database
+
+    def _store_request(self, number: int, request: Request) -> None:
+        node, generation, sent = self._node, self.generation, self._node.clock()
+
+        def take(outcome: Outcome) -> None:
+            if self.loop is not None and self.generation == generation:
+                self.loop.outcome(number, outcome, node.clock())
+                self.step()
+
+        def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
+            outcome: Outcome
+            if result is not None:
+                outcome = Answered(sent, result)
+                self._count_older(result)
+            else:
+                outcome = NotExecuted() if sure or isinstance(request, ReadRequest) else Unknown()
+            node.when_running("service", lambda: take(outcome))
+
+        if isinstance(request, CommitRequest):
+            node.world.store.commit(node.number, request.guards, request.writes, made)
+        else:
+            node.world.store.read(node.number, request.keys, made)
+
+    def _count_older(self, result: Snapshot | Committed) -> None:
+        """Count that rule 9 was needed, if an answer of the database is older than what the service already knows."""
+        if self.loop is None:
+            return
+        authority = self.loop.view.authority
+        items = result.items if isinstance(result, Snapshot) else result.current
+        if any(item.mod_revision < authority.revision_of(item.key) for item in items):
+            self._node.world.counts[(9, "older answer not adopted")] += 1
+
+    def _read_all(self) -> None:
+        node, generation = self._node, self.generation
+
+        def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
+            del sure
+            node.world.troubles.interrupt(node.number)
+            if self.loop is None or self.generation != generation:
+                return
+            if not isinstance(result, Snapshot):
+                node.world.after(
+                    READ_PAUSE_S, lambda: self._read_all() if self.generation == generation else None, node
+                )
+                return
+            self.loop.read_all(result.position, result.items)
+            self.watched_revision = result.position.revision
+            self.step()
+            self.poke_watch()
+            node.host.connect()  # only after this read the service knows the group of each resource
+
+        node.world.store.read(
+            node.number, None, lambda result, *, sure: node.when_running("service", lambda: made(result, sure=sure))
+        )
+
+    def poke_watch(self) -> None:
+        """Let the service's watch deliver new changes, after a delay or when the node reaches the database."""
+        if self._watch_pending or self.loop is None or self.watched_revision == 0:
+            return
+        world = self._node.world
+        self._deliver_after(world.chance.uniform(0.3, 1.5) * world.options.store_delay_s)
+
+    def _deliver_after(self, delay: float) -> None:
+        self._watch_pending = True
+        generation = self.generation
+        self._node.world.after(
+            delay, lambda: self._deliver_watch() if self.generation == generation else None, self._node
+        )
+
+    def _deliver_watch(self) -> None:
+        self._watch_pending = False
+        node, loop = self._node, self.loop
+        if loop is None or self.watched_revision == 0:
+            return
+        if not node.running("service") or not node.world.store.reached_by(node.number):
+            self._deliver_after(WATCH_RETRY_S)
+            return
+        for batch in node.world.engine.changes_after(self.watched_revision, ""):
+            loop.watched(batch.position, batch.changes)
+            self.watched_revision = batch.position.revision
+        self.step()

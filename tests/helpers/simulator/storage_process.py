@@ -1,0 +1,203 @@
+"""Simulate the process of a node that controls the quorum storage.
+
+The simulated process makes the same decisions as a real one, but uses the twin of the quorum storage. The simulated
+process works like `node.quorum.storage_process` and `node.quorum.quorum_resource`. `media` counts the vote of the
+member that the process runs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Coroutine
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from quorate.core.quorum.storage_claims import (
+    ClaimStatus,
+    EndMember,
+    ReadClaim,
+    ReleaseControl,
+    Renew,
+    StartMember,
+    StorageControl,
+    TakeControl,
+    wanted_mode,
+)
+from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
+
+if TYPE_CHECKING:
+    from twins.quorum_storage_memory import MemoryControl, MemoryStorage
+
+    from simulator.node import SimNode
+
+T = TypeVar("T")
+RESTART_S = 0.3
+START_LEAST_S, START_MOST_S = 0.03, 0.12
+"""The shortest and the longest time that a member needs to start from its data. Measured times were 0.05 to 0.1 s."""
+STEPS_MOST = 8
+
+
+class SimStorageProcess:
+    """Simulates the process of one node that controls the quorum storage, if the cluster has one."""
+
+    def __init__(self, node: SimNode, storage: MemoryStorage | None) -> None:
+        self._node = node
+        self._storage = storage
+        self._generation = 0
+        self._timer = 0
+        self._keeping: StorageControl | None = None
+        self._control: MemoryControl | None = None
+        self._claims: dict[object, Claim] = {}
+        self._started = False
+        self._alone_since = 0.0
+
+    @property
+    def member_runs(self) -> bool:
+        """True if the quorum resource's member runs on this node, and this node still controls the quorum storage."""
+        if self._storage is None or self._control is None or not self._started or not self._node.powered:
+            return False
+        claim = self._storage.claim
+        return claim is not None and claim.start == self._control.claim.start
+
+    @property
+    def holds(self) -> bool:
+        """True if this node controls the quorum storage, as far as it knows."""
+        return self._control is not None
+
+    def start(self) -> None:
+        """Start the process that controls the quorum storage, as the sentinel does."""
+        if self._storage is None or not self._node.powered or self._keeping is not None:
+            return
+        self._generation += 1
+        self._keeping = StorageControl(
+            self._node.world.options.timings, lock_ends_with_holder=self._storage.lock_ends_with_holder
+        )
+        self._alone_since = self._node.clock()
+        self._step_after(0.0)
+
+    def die(self, *, restart: bool = True) -> None:
+        """End the process (SIGKILL or loss of power). The process's member ends, too, and its lock is released."""
+        if self._storage is None:
+            return
+        self._generation += 1
+        self._keeping, self._control, self._started = None, None, False
+        self._storage.drop(self._node.number)
+        self._node.world.media.settle(self._node.world.now)
+        if restart:
+            self._node.world.after(RESTART_S, self.start, self._node)
+
+    # ---------------------------------------------------------------- steps
+
+    def _step_after(self, delay_s: float) -> None:
+        self._timer += 1
+        generation, timer, node = self._generation, self._timer, self._node
+
+        def fire() -> None:
+            if generation == self._generation and timer == self._timer:
+                node.when_running("kernel", lambda: self._step() if generation == self._generation else None)
+
+        node.world.after(max(delay_s, 1e-4), fire, node)
+
+    def _step(self) -> None:
+        node, keeping = self._node, self._keeping
+        if keeping is None:
+            return
+        self._take_order(keeping)
+        for _ in range(STEPS_MOST):
+            now = node.clock()
+            action = keeping.step(now, node.lease_until)
+            match action:
+                case None:
+                    break
+                case ReadClaim():
+                    self._look(keeping, now)
+                case TakeControl(still=still):
+                    self._claim(keeping, now, self._claims.get(still))
+                case Renew():
+                    self._renew(keeping, now)
+                case StartMember():
+                    keeping.started()
+                    self._start_member(self._generation)
+                case EndMember():
+                    self._started = False
+                    self._generation += 1  # the new generation cancels a start of the member that is in progress
+                    keeping.ended(now, after_s=1e3)
+                case ReleaseControl(reason=reason):
+                    node.world.trace(node.number, f"gives up the quorum storage: {reason}")
+                    node.world.counts[(0, f"quorum storage given up: {reason}")] += 1
+                    self._let_go(keeping, now)
+        node.world.media.settle(node.world.now)
+        self._step_after(min(keeping.deadline(node.clock()) - node.clock(), node.world.options.timings.heartbeat_s))
+
+    def _start_member(self, generation: int) -> None:
+        delay = self._node.world.chance.uniform(START_LEAST_S, START_MOST_S)
+        self._node.world.after(delay, lambda: self._has_started(generation), self._node)
+
+    def _has_started(self, generation: int) -> None:
+        if generation == self._generation and self._keeping is not None and self._keeping.runs:
+            self._started = True
+            self._node.world.media.settle(self._node.world.now)
+
+    def _take_order(self, keeping: StorageControl) -> None:
+        node, loop = self._node, self._node.service.loop
+        if loop is None:
+            return  # without a service, the last order stays in force
+        report = loop.sentinel_report
+        if report is None or any(heard.up and not heard.silent for heard in report.heard):
+            self._alone_since = node.clock()
+        keeping.mode = wanted_mode(
+            here=True,
+            leaving=loop.membership.leaving,
+            lease_held=node.clock() < node.lease_until,
+            may_run=True,
+            alone_for_s=node.clock() - self._alone_since,
+            timings=node.world.options.timings,
+        )
+
+    # ---------------------------------------------------------------- the storage
+
+    def _look(self, keeping: StorageControl, now: float) -> None:
+        assert self._storage is not None
+        try:
+            seen = _now(self._storage.access_for(self._node.number).evidence())
+        except StorageLost:
+            keeping.claim_read(None, now)
+            return
+        key = (seen.claim.node, seen.claim.start, seen.claim.renewal) if seen.claim else None
+        self._claims = {key: seen.claim} if seen.claim else {}
+        keeping.claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), now)
+
+    def _claim(self, keeping: StorageControl, now: float, still: Claim | None) -> None:
+        node = self._node
+        assert self._storage is not None
+        way = self._storage.access_for(node.number)
+        try:
+            self._control = _now(way.claim("c", node.number, unchanged_claim=still, newest=Progress()))
+        except (ClaimRefused, StorageLost):
+            keeping.refused(now)
+            return
+        node.world.trace(node.number, "controls the quorum storage")
+        node.world.counts[(0, "quorum storage claimed")] += 1
+        keeping.claimed(now, now)
+
+    def _renew(self, keeping: StorageControl, now: float) -> None:
+        assert self._control is not None
+        try:
+            _now(self._control.renew(Progress()))
+        except StorageLost:
+            keeping.lost()
+        else:
+            keeping.renewed(now)
+
+    def _let_go(self, keeping: StorageControl, now: float) -> None:
+        if self._control is not None:
+            _now(self._control.give_up())
+        self._control = None
+        keeping.control_released(now)
+
+
+def _now(work: Coroutine[Any, Any, T]) -> T:
+    """Return the result of a coroutine of the storage's twin, which never waits."""
+    try:
+        work.send(None)
+    except StopIteration as end:
+        return end.value  # type: ignore[no-any-return]
+    raise RuntimeError("the twin of the quorum storage waited")
