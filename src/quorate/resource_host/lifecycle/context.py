@@ -107,7 +107,7 @@ class InstanceContext(Context):
     def __init__(self, instance: Instance, resource_host: ResourceHost) -> None:
         self._instance = instance
         self._resource_host = resource_host
-        self._facilities = resource_host.of_resource(instance)
+        self._facilities = resource_host.facilities(instance)
         self._progress_reports = Allowance(*PROGRESS_REPORTS)
 
     @property
