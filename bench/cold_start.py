@@ -24,6 +24,7 @@ from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
+from server_start import server_start_ms
 
 LAB = "bench-cold"
 
@@ -101,7 +102,7 @@ def main() -> None:
         report_runs(f"from nothing to three nodes that can run groups [{profile}]", up_s, "s", 4.0)
         report_runs(f"from nothing to three votes [{profile}]", voting_s, "s", 9.0)
         scenario.make_group(failback=False)
-        start_s = scenario.server_start_ms() / 1000
+        start_s = server_start_ms() / 1000
         report_runs(f"join of a node to an idle cluster [{profile}]", joins(scenario, options.runs), "s", 1.5)
         values = cold(scenario, options.runs, start_s)
         report_runs(f"cold start of three nodes to the group online [{profile}]", values, "s", 4.0)

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import many_groups
 from figures import exit_status, report
-from quorate.adapters.process.proc import processor_ticks
+from quorate.adapters.process.proc import stat_fields
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -39,7 +39,8 @@ def resident_mb(pid: int) -> float:
 
 def cpu_s(pid: int) -> float:
     """Return the user and system time of a process so far, in seconds."""
-    return processor_ticks(pid) / os.sysconf("SC_CLK_TCK")
+    fields = stat_fields(pid)
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def processes(scenario: Scenario, name: str) -> tuple[list[int], list[int]]:

@@ -19,8 +19,7 @@ from other_clusters import NODES, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
-from quorate.lab.process_watch import group_processes
-from quorate.lab.scenario import ADDRESS, PORT, WEB_SERVER, Scenario
+from quorate.lab.scenario import ADDRESS, PORT, WEB_SERVER, Scenario, group_processes
 
 LAB: Final = "bench-keepalived"
 SETTINGS: Final = f"""

@@ -18,6 +18,7 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import LabError, default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
+from server_start import server_start_ms
 
 LAB = "bench-light"
 
@@ -45,7 +46,7 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
     try:
         scenario.bring_up()
         scenario.make_group(failback=False)
-        start_ms = scenario.server_start_ms()
+        start_ms = server_start_ms()
         for _ in range(runs):
             home = scenario.owner().name
             victim = home if owner else next(m.name for m in scenario.lab.plan.node_machines if m.name != home)

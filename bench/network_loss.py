@@ -15,11 +15,12 @@ import sys
 import time
 from pathlib import Path
 
+from real_nodes import store_prober
+
 from figures import exit_status, report_runs
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
-from quorate.lab.probes import store_prober
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -34,7 +35,7 @@ def gap_ms(lab: Lab, writer: str, network: str, record: Path) -> float:
     Return the longest time in milliseconds without an acknowledged write.
     """
     machine = lab.machine(writer)
-    words = python_module("quorate.lab.probes.store_prober", str(record), str(BEFORE_S + AFTER_S))
+    words = python_module("real_nodes.store_prober", str(record), str(BEFORE_S + AFTER_S))
     writing = subprocess.Popen(lab.backend.command(machine, words), env=lab.backend.environment(machine))
     try:
         time.sleep(BEFORE_S)

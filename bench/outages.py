@@ -25,6 +25,7 @@ from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_pr
 from quorate.node.sentinel.processes import STEADY_S
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
+from server_start import server_start_ms
 
 LAB = "bench"
 TAKEOVER_MS = {"default": 2100, "fast": 950}
@@ -45,14 +46,14 @@ class Bench:
         self.scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
         self.scenario.bring_up()
         self.scenario.make_group()
-        self.start_ms = self.scenario.server_start_ms()
+        self.start_ms = server_start_ms()
 
     def leader(self) -> str:
         """Return the name of the node whose member leads the database."""
         lab = self.scenario.lab
         for machine in lab.plan.node_machines:
             if lab.backend.is_on(machine):
-                words = python_module("quorate.lab.store_leader")
+                words = python_module("real_nodes.store_leader")
                 done = backends.run(lab.backend, machine, words, limit_s=10.0, capture=True)
                 if done.stdout.strip():
                     return done.stdout.strip()

@@ -25,15 +25,16 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from real_nodes.overload import NodeLogs, busy_programs
+from real_nodes.process_watch import in_background
+
 from figures import CHANCE_OF_WORST, exit_status, report
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.overload import NodeLogs, busy_programs
 from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
-from quorate.lab.process_watch import in_background
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.node.config.paths import FilePaths
 from quorate.runtime.clock import boot_time_s

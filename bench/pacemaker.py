@@ -33,6 +33,7 @@ from other_clusters import LIMIT_S, NODES, machines, outage_ms, require, run, st
 from quorate.lab import backends
 from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
+from server_start import server_start_ms
 
 LAB: Final = "bench-pacemaker"
 GROUPS_LIMIT_S: Final = 600.0
@@ -162,7 +163,7 @@ class Pacemaker:
 
     def measure_outages(self, runs: int) -> None:
         """Report how long clients get no answer after each kind of fault, without the start of the web server."""
-        start_ms = self._scenario.server_start_ms()
+        start_ms = server_start_ms()
         faults: dict[str, Callable[[], float]] = {
             "planned move": self._move,
             "crash of the web server": self._crash,

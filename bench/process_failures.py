@@ -31,6 +31,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from real_nodes.process_watch import ProcessWatch
+
 from figures import exit_status, report
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, outages
@@ -38,7 +40,6 @@ from quorate.lab.backends import ROLES
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import LabError, default_folder
 from quorate.lab.probes.probing import probing
-from quorate.lab.process_watch import ProcessWatch
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
 

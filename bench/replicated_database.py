@@ -19,11 +19,12 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from real_nodes import database_prober
+
 from figures import exit_status, report, report_runs
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
-from quorate.lab.probes import database_prober
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.resources.postgresql.server import PROGRAMS

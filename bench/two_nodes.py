@@ -31,6 +31,7 @@ from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
 from quorate.model.base import replace
+from server_start import server_start_ms
 
 LAB = "bench-two"
 SIM_START_S = 0.06
@@ -51,7 +52,7 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
     try:
         scenario.bring_up()
         scenario.make_group(failback=False)
-        start_ms = scenario.server_start_ms()
+        start_ms = server_start_ms()
         for _ in range(runs):
             owner = str(scenario.ask("quorum", "show")["holder"])
             if scenario.owner().name != owner:

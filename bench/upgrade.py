@@ -20,11 +20,12 @@ import os
 import sys
 import time
 
+from real_nodes.overload import NodeLogs, busy_programs
+
 from figures import CHANCE_OF_WORST, exit_status, report
 from overload import LeaseWatch, first_in_line
 from quorate.lab import outages
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.overload import NodeLogs, busy_programs
 from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import TARGET, Scenario, prefer_own_programs

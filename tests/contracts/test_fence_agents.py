@@ -10,9 +10,10 @@ from typing import Protocol
 
 import pytest
 from fence_program import install
+from twins.fencing_memory import MemoryAgents
 
 from quorate.adapters.fencing import InstalledAgents
-from quorate.ports.fencing import AgentAnswer, FenceAgents, MemoryAgents
+from quorate.ports.fencing import AgentAnswer, FenceAgents
 
 
 class World(Protocol):

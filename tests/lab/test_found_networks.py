@@ -8,8 +8,7 @@ import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
 from quorate.lab.plan import LabError
-from quorate.lab.process_watch import group_processes
-from quorate.lab.scenario import GROUP
+from quorate.lab.scenario import GROUP, group_processes
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]

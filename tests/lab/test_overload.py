@@ -9,9 +9,8 @@ import threading
 from pathlib import Path
 
 import pytest
+from real_nodes.overload import NodeLogs, busy_programs
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
-
-from quorate.lab.overload import NodeLogs, busy_programs
 
 BENCH = Path(__file__).parents[2] / "bench" / "overload.py"
 

@@ -9,8 +9,7 @@ from __future__ import annotations
 import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
-from quorate.lab.process_watch import group_processes
-from quorate.lab.scenario import GROUP
+from quorate.lab.scenario import GROUP, group_processes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 

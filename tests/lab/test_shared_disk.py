@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost
@@ -105,6 +106,12 @@ def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: 
     assert stored.startswith(confirmed)
 
 
+def sectors_written(disk: SharedDisks, machine: str) -> int:
+    """Return how many sectors a machine has written to the disk since it got its power."""
+    device = Path(disk._devices[machine][DISK]).name
+    return int(Path("/sys/block", device, "stat").read_text().split()[6])
+
+
 def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDisks) -> None:
     """The operator confirms that the node is off, although it still runs."""
     disk.lab.power_on(1)
@@ -114,10 +121,10 @@ def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDis
     until("node2 is down", lambda: node_states(disk.lab, 3).get("node2") == "down", LIMIT_S)
     quorate_output(disk.lab, 3, "node", "confirm-off", "node2", "--yes")
     until("node1 has the group", lambda: owner(disk, 3) == "node1", LIMIT_S)
-    before = disk.sectors_written(2, DISK)
+    before = sectors_written(disk, "node2")
     check_that_nothing_is_lost(disk, 1)
     time.sleep(2)  # the kernel writes old data after some time
-    assert disk.sectors_written(2, DISK) == before
+    assert sectors_written(disk, "node2") == before
 
 
 def test_frozen_node_is_really_switched_off_before_its_disk_is_used_elsewhere(disk: SharedDisks) -> None:

@@ -6,11 +6,11 @@ import contextlib
 import math
 
 import pytest
+from real_nodes.overload import NodeLogs, busy_programs
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
 from quorate.lab import outages
-from quorate.lab.overload import NodeLogs, busy_programs
-from quorate.lab.process_watch import group_processes
+from quorate.lab.scenario import group_processes
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]

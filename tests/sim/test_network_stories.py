@@ -10,7 +10,7 @@ from itertools import combinations
 
 import pytest
 from in_soak import first
-from simulator.options import Options
+from simulator.options import Options, recovery_bound_s
 from simulator.run import judge
 from simulator.stories import network_scripts as scripts
 from simulator.stories.scripts import coordinator
@@ -44,7 +44,7 @@ def calm(nodes: int, seed: int, timings: Timings = DEFAULT) -> World:
 
 
 def settles_within_s(timings: Timings) -> float:
-    return 2 * timings.recovery_bound_s + 4 * timings.suspicion_s
+    return 2 * recovery_bound_s(timings) + 4 * timings.suspicion_s
 
 
 def settled(world: World) -> frozenset[int]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from in_soak import first
-from simulator.options import Options
+from simulator.options import Options, recovery_bound_s
 from simulator.run import judge
 from simulator.stories import network_scripts as scripts
 from simulator.stories.scripts import coordinator
@@ -88,7 +88,7 @@ def test_larger_site_goes_on_when_two_sites_lose_their_connection(seed: int) -> 
         for other in made.nodes.keys() - small:
             scripts.silence(made, one, other)
             scripts.silence(made, other, one)
-    made.run(until=BEGIN_S + made.options.slowest.recovery_bound_s + 2.0)
+    made.run(until=BEGIN_S + recovery_bound_s(made.options.slowest) + 2.0)
     assert scripts.up(made) == frozenset({1, 2, 3})
     made.media.heal()
     made.run()

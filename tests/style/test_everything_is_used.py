@@ -1,6 +1,6 @@
 """Nothing in the product exists only for tests. If no other code uses a function, use it or delete it with its test.
 
-A name of a module is used if its own module, another module or a benchmark reads it. A method is used if any code reads
+A name of a module is used if its own module or another module reads it. A method is used if any code reads
 an attribute of that name. So an unused method is not found if another one has the same name.
 """
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 ROOT: Final = Path(__file__).parents[2]
-TEST_EQUIPMENT: Final = ("lab", "sdk/testing.py")
+TEST_EQUIPMENT: Final = ("sdk/testing.py",)
 """Made for the tests of users."""
 FOR_OTHERS: Final = ("sdk/application.py", "client/cluster.py", "client/async_cluster.py", "client/__init__.py")
 """Made for programs that others write."""
@@ -40,8 +40,7 @@ CALLED_BY_OTHERS: Final = {
         "agent_type",
         "replicated_agent_type",
     ),  # found by the name of a type
-    "MemoryAlertSender",  # a twin in the same folder as its port
-    "MemoryAgents",  # a twin in the same folder as its port
+    "unlock",  # resource types of other authors
 }
 
 
@@ -86,14 +85,14 @@ def definitions(tree: ast.Module) -> Iterator[str]:
 
 
 def test_everything_in_the_product_is_used_outside_tests() -> None:
-    trees = {path: ast.parse(path.read_text()) for part in ("src", "bench") for path in (ROOT / part).rglob("*.py")}
+    trees = {path: ast.parse(path.read_text()) for path in (ROOT / "src").rglob("*.py")}
     read = {word for tree in trees.values() for word in words(tree)} | CALLED_BY_OTHERS
     templates = (ROOT / "src/quorate/web/templates").glob("*.html")
     read |= {word for path in templates for word in re.findall(r"\w+", path.read_text())}
     unused = [
         f"{path.relative_to(ROOT)}: {name}"
         for path, tree in trees.items()
-        if path.is_relative_to(ROOT / "src") and of_product(path)
+        if of_product(path)
         for name in definitions(tree)
         if name not in read and not name.startswith("__")
     ]

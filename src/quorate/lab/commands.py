@@ -1,48 +1,24 @@
 """Run `quorate` commands on the machines of a lab without starting Python again for each command.
 
-To start Python and load `quorate` takes several times as much processor time as most commands, and tests run many
-commands. Therefore one process loads `quorate` once, and makes a copy of itself (a fork) for each command. The fork
-joins the control group and the namespaces of the machine. Then this fork forks again, because a process cannot change
-its own process namespace. The second fork runs the command. The first fork reports the exit status of the command, and
-ends the command if its caller stops waiting. The process that has loaded `quorate` ends together with the process that
-started it.
+This module sends the commands to the program `cli.forked_commands`, and starts that program at the first command.
 """
 
 from __future__ import annotations
 
 import atexit
 import functools
-import gc
-import importlib
 import os
-import pkgutil
-import select
 import signal
 import socket
 import subprocess
-import sys
 from collections.abc import Mapping, Sequence
-from pathlib import Path
-from typing import BinaryIO, Final, NoReturn
+from typing import BinaryIO, Final
 
-from quorate.adapters.process import kernel
-from quorate.model.base import Value, decode, encode
+from quorate.model.base import Value, encode
 from quorate.runtime.own_programs import python_module
 
 PROGRAM: Final = python_module("quorate")
 """The first words of a command that this module can run."""
-
-REQUEST_LIMIT_BYTES: Final = 200_000
-NAMESPACES: Final = ("cgroup", "ipc", "uts", "net", "pid", "mnt")
-"""The namespaces that a command joins, in this order.
-
-`mnt` is the last one, because it changes /proc, where the others are found.
-"""
-LOADED: Final = ("quorate.cli", "quorate.control", "quorate.client", "httpx2", "httpcore2")
-"""Packages that are loaded with all their modules in advance.
-
-If they were not loaded in advance, each command would have to load the modules that it needs.
-"""
 
 
 class ExecutionTarget(Value, frozen=True, kw_only=True):
@@ -55,7 +31,9 @@ class ExecutionTarget(Value, frozen=True, kw_only=True):
     first_process: int = 0
 
 
-class _Request(Value, frozen=True, kw_only=True):
+class Request(Value, frozen=True, kw_only=True):
+    """A command, and the machine on which it runs."""
+
     execution_target: ExecutionTarget
     words: tuple[str, ...]
     environment: dict[str, str]
@@ -68,7 +46,7 @@ def run(
 
     Raise subprocess.TimeoutExpired if the command takes longer than `limit_s`.
     """
-    request = _Request(execution_target=execution_target, words=tuple(words), environment=dict(environment))
+    request = Request(execution_target=execution_target, words=tuple(words), environment=dict(environment))
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, _file("output") as output, _file("errors") as errors:
         with there:
@@ -95,7 +73,7 @@ def _loaded() -> socket.socket:
     """Start the process that loads `quorate` once. Return the socket to which commands are sent."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with there:
-        words = python_module("quorate.lab.commands", str(there.fileno()))
+        words = python_module("quorate.cli.forked_commands", str(there.fileno()))
         process = subprocess.Popen(words, pass_fds=[there.fileno()], stdin=subprocess.DEVNULL, start_new_session=True)
 
     def end() -> None:
@@ -104,82 +82,3 @@ def _loaded() -> socket.socket:
 
     atexit.register(end)
     return here
-
-
-def main(descriptor: int) -> None:
-    """Load `quorate`, then fork for each request until the process that sends the requests has ended."""
-    _load()
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # forks report to their callers; no process waits for them here
-    with socket.socket(fileno=descriptor) as requests:
-        while True:
-            message, descriptors, _, _ = socket.recv_fds(requests, REQUEST_LIMIT_BYTES, 3)
-            if not message:
-                return
-            for received in descriptors:
-                os.set_inheritable(received, False)
-            if os.fork() == 0:
-                signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-                _serve_request(decode(message, _Request), *descriptors)
-            for received in descriptors:
-                os.close(received)
-
-
-def _load() -> None:
-    for name in LOADED:
-        package = importlib.import_module(name)
-        if name.startswith("quorate."):
-            for module in pkgutil.iter_modules(package.__path__, f"{name}."):
-                importlib.import_module(module.name)
-    gc.freeze()  # otherwise a garbage collection in a fork would copy all memory pages
-
-
-def _serve_request(request: _Request, link: int, output: int, errors: int) -> NoReturn:
-    """Run a command on a machine and report its exit status. End the command if its caller stops waiting."""
-    os.dup2(output, 1)
-    os.dup2(errors, 2)
-    _enter(request.execution_target)
-    command = os.fork()
-    if command == 0:
-        kernel.die_with_parent(signal.SIGKILL)
-        os.close(link)
-        _command(request)
-    ended = os.pidfd_open(command)
-    poller = select.poll()
-    poller.register(ended, select.POLLIN)
-    poller.register(link, 0)  # `poll` always reports if the caller has closed the connection
-    if ended not in dict(poller.poll()):
-        os.kill(command, signal.SIGKILL)
-    status = os.waitstatus_to_exitcode(os.waitpid(command, 0)[1])
-    os.write(link, str(status).encode())
-    os._exit(0)
-
-
-def _enter(execution_target: ExecutionTarget) -> None:
-    if execution_target.control_group:
-        Path(execution_target.control_group, "cgroup.procs").write_text(str(os.getpid()))
-    if execution_target.first_process:
-        namespaces = [os.open(f"/proc/{execution_target.first_process}/ns/{name}", os.O_RDONLY) for name in NAMESPACES]
-        for namespace in namespaces:
-            kernel.enter_namespace(namespace, 0)
-            os.close(namespace)
-
-
-def _command(request: _Request) -> NoReturn:
-    from quorate.cli.main import main as quorate
-
-    os.environ.clear()
-    os.environ.update(request.environment)
-    status: object = None
-    try:
-        quorate(request.words, prog_name="quorate")
-    except SystemExit as ended:
-        status = ended.code
-    if not isinstance(status, int):
-        sys.exit(1)
-    sys.stdout.flush()
-    sys.stderr.flush()
-    os._exit(status)  # a normal exit of Python would unload everything, which takes longer than most commands
-
-
-if __name__ == "__main__":
-    main(int(sys.argv[1]))

@@ -19,7 +19,6 @@ from quorate.lab.backends import error_text
 from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import RUN_LOG
 from quorate.lab.plan import LabError, Machine
-from quorate.lab.process_watch import group_processes
 from quorate.runtime.clock import boot_time_s
 
 ADDRESS = "10.77.9.100"
@@ -32,6 +31,9 @@ PROGRAM = commands.PROGRAM
 PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.executable
 WEB_SERVER = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
 """The command line of the web server, without its address and port."""
+PROCESS = b"web_server.py"
+MOST_BYTES = 1 << 16
+"""More than the command line of any process in a lab."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,31 +177,6 @@ class Scenario:
             phases=failover_phases.phases(entries, GROUP, began_s),
         )
 
-    def server_start_ms(self) -> float:
-        """Measure how long the web server alone takes from its start to its first answer, in milliseconds."""
-        import socket
-        import subprocess
-
-        times: list[float] = []
-        for attempt in range(3):
-            port = 18080 + attempt
-            began = time.monotonic()
-            process = subprocess.Popen([*WEB_SERVER, "127.0.0.1", str(port)])
-            try:
-                while True:
-                    try:
-                        with socket.create_connection(("127.0.0.1", port), timeout=0.25) as connection:
-                            connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
-                            connection.recv(100)
-                        break
-                    except OSError:
-                        time.sleep(0.001)
-            finally:
-                times.append((time.monotonic() - began) * 1000)
-                process.kill()
-                process.wait()
-        return sorted(times)[1]
-
     def server_pid(self, machine: Machine) -> int:
         """Return the process id of the web server on this machine."""
         found = group_processes(self.lab, machine)
@@ -211,3 +188,35 @@ class Scenario:
 def prefer_own_programs() -> None:
     """Put the programs of this Python environment first in PATH, for everything that a lab starts."""
     os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', '')}"
+
+
+def group_processes(lab: Lab, machine: Machine) -> list[int]:
+    """Return the process ids of the group's web server on a machine.
+
+    The process that starts the web server is left out, and also zombies.
+    """
+    return [pid for pid in lab.backend.processes(machine) if _is_web_server(_command_line(pid))]
+
+
+def _is_web_server(command_line: bytes) -> bool:
+    if PROCESS not in command_line:
+        return False
+    words = command_line.split(b"\0")
+    return b"-S" in words and any(word.endswith(PROCESS) for word in words)
+
+
+def _command_line(pid: int) -> bytes:
+    """Return the command line of a process, or nothing if it has ended.
+
+    Tests call this some thousand times in a second, and `Path` needs four times as long.
+    """
+    try:
+        file = os.open(f"/proc/{pid}/cmdline", os.O_RDONLY)
+    except OSError:
+        return b""
+    try:
+        return os.read(file, MOST_BYTES)
+    except OSError:
+        return b""
+    finally:
+        os.close(file)

@@ -102,11 +102,6 @@ class SharedDisks:
             file_systems.flush_device(device, number)
             file_systems.forget_end(number)  # this computer itself did not use the disk
 
-    def sectors_written(self, machine: str | int, disk: str) -> int:
-        """Return how many sectors a machine has written to a disk since it got its power."""
-        number = file_systems.device_number(self._devices[self.lab.machine(machine).name][disk])
-        return int(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").read_text().split()[6])
-
 
 def _run(*words: str) -> str:
     """Run a program on this computer, and return its output. Raise LabError if it fails."""

@@ -1,7 +1,6 @@
 """The port that sends alerts to people and programs.
 
-`adapters.alerts` sends real mail, calls real webhooks and runs real commands. `MemoryAlertSender` is its twin in
-memory.
+`adapters.alerts` sends real mail, calls real webhooks and runs real commands.
 """
 
 from __future__ import annotations
@@ -10,7 +9,7 @@ from collections.abc import Mapping
 from typing import Literal, Protocol
 
 from quorate.model.alerts import AlertReceiver
-from quorate.model.base import MutableState, Value
+from quorate.model.base import Value
 
 MessageState = Literal["began", "ended", "test"]
 
@@ -39,19 +38,3 @@ class AlertSender(Protocol):
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
         """Send a message. Return why that failed, or an empty text. The answer takes at most half a minute."""
         ...
-
-
-class MemoryAlertSender(MutableState):
-    """The twin in memory: it keeps all messages, and can fail."""
-
-    sent: list[tuple[str, AlertMessage]] = []
-    """Each message that was sent, after the name of its receiver."""
-    problem: str = ""
-    """If this is not empty, every message fails for this reason."""
-
-    async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-        """Keep the message, or fail."""
-        del secrets
-        if not self.problem:
-            self.sent.append((receiver.name, message))
-        return self.problem

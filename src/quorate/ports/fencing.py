@@ -6,7 +6,7 @@ plug is on. Exit status 1 means that the action failed. Exit status 2 means that
 `status` and `monitor`). If the call of an agent takes too long, the call has failed: a time-out is no proof that the
 node is off.
 
-`adapters.fencing` calls real fence agents. `MemoryAgents` is their twin in memory.
+`adapters.fencing` calls real fence agents.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol
 
-from quorate.model.base import LocalValue, MutableState, field
+from quorate.model.base import LocalValue
 
 
 class AgentAnswer(LocalValue):
@@ -41,43 +41,3 @@ class FenceAgents(Protocol):
         An error of the agent is part of the answer and is not raised. If the caller is cancelled, the agent is killed.
         """
         ...
-
-
-class MemoryAgents(MutableState, dict=True):  # tests replace methods
-    """The twin of fence agents in memory: it has plugs that are on or off, and answers that a test can set."""
-
-    plugs: dict[str, bool] = {}
-    """Says for the name of each plug if the plug is on."""
-    installed: set[str] = field(default_factory=lambda: {"fence_twin"})
-    answers: list[AgentAnswer] = []
-    """The answers that the next calls return, whatever their action is."""
-    calls: list[dict[str, str]] = []
-
-    def has(self, agent: str) -> bool:
-        """Return True if a fence agent with this name is installed."""
-        return agent in self.installed
-
-    async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
-        """Carry out the action on the plug in memory, or return the next answer that a test has set."""
-        del limit_s
-        self.calls.append(dict(inputs))
-        plug = inputs.get("plug", "")
-        if not self.has(agent):
-            return AgentAnswer(None, f"there is no agent {agent} on this machine")
-        if self.answers:
-            return self.answers.pop(0)
-        match inputs.get("action"):
-            case "monitor":
-                return AgentAnswer(0)
-            case _ if plug not in self.plugs:
-                return AgentAnswer(1, f"no plug {plug}")
-            case "status":
-                return AgentAnswer(0 if self.plugs[plug] else 2)
-            case "off":
-                self.plugs[plug] = False
-                return AgentAnswer(0)
-            case "on" | "reboot":
-                self.plugs[plug] = True
-                return AgentAnswer(0)
-            case action:
-                return AgentAnswer(1, f"no action {action}")

@@ -324,8 +324,8 @@ def test_record_that_was_deleted_before_a_full_read_counts_as_changed() -> None:
     view = Cluster().view.authority
     assert not view.is_past(keys.member(9), view.position.revision)
     assert view.is_past(keys.member(9), view.position.revision - 1)
-    assert not view.is_past(keys.member(2), view.revision_of(keys.member(2)))
-    assert view.is_past(keys.member(2), view.revision_of(keys.member(2)) - 1)
+    assert not view.is_past(keys.member(2), view._revisions[keys.member(2)])
+    assert view.is_past(keys.member(2), view._revisions[keys.member(2)] - 1)
 
 
 def test_node_intent_of_a_former_version_can_be_read() -> None:

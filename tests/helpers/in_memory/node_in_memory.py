@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
+from twins.alerts_memory import MemoryAlertSender
+from twins.fencing_memory import MemoryAgents
 from twins.store_memory import MemoryClient, MemoryStore
 
 from quorate.adapters import pki, sealing
@@ -44,8 +46,6 @@ from quorate.node.keys.certificate_signer import JoiningAuthority, make_credenti
 from quorate.node.keys.key_files import first_keys, make_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.service.support_data import SupportData
-from quorate.ports.alerts import MemoryAlertSender
-from quorate.ports.fencing import MemoryAgents
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.events import Event
 from quorate.schema.probes import ProbePlan, SentProbes

@@ -12,12 +12,12 @@ import threading
 from collections.abc import Callable, Iterator
 
 from promises import check_one_owner, check_probes
+from real_nodes.process_watch import ProcessWatch
 
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
-from quorate.lab.process_watch import ProcessWatch, group_processes
-from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
+from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, group_processes
 from quorate.runtime.clock import boot_time_s
 
 PREFERRED_NODE = "node2"

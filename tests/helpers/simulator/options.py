@@ -149,7 +149,7 @@ class Options(LocalValue):
     @property
     def recovery_limit_s(self) -> float:
         """The time in seconds after the last fault within which all groups that can be online must be online."""
-        return 1.5 * self.service_start_s + self.slowest.recovery_bound_s + ANSWER_LIMIT_S + ROOM_S
+        return 1.5 * self.service_start_s + recovery_bound_s(self.slowest) + ANSWER_LIMIT_S + ROOM_S
 
     @property
     def slowest(self) -> Timings:
@@ -168,3 +168,14 @@ class Options(LocalValue):
     def node_timings(self, node: int) -> Timings:
         """Return the cluster's timings with the slowest heartbeats that `node` has with any other node."""
         return self.timings.at(self.paces(node).slowest)
+
+
+def recovery_bound_s(timings: Timings) -> float:
+    """Suspicion time + 2 x takeover bound: the time from the loss of all nodes to a settled membership.
+
+    The time for booting, for database writes and for the start of the groups must be added.
+
+    The node that forms the cluster waits for the recorded coordinator first. As the new coordinator, the node then
+    waits for the other nodes that were recorded as up and have not come back in that incarnation.
+    """
+    return timings.suspicion_s + 2 * timings.takeover_bound_s

@@ -201,7 +201,7 @@ class SimSentinel:
             node.signal_watchdog()
         if loop.lease.acting(now):
             world.checker.acts(node.number, loop.lease.order.epoch, world.now)
-            if loop.lease.acting_by_all(now):
+            if loop.lease.acting(now) and now >= loop.lease._store_role_until:  # only because all nodes acknowledge it
                 world.counts[(4, "by all who are up")] += 1
         else:
             world.checker.acts_no_more(node.number)

@@ -246,7 +246,7 @@ class SimService:
             return
         authority = self.loop.view.authority
         items = result.items if isinstance(result, Snapshot) else result.current
-        if any(item.mod_revision < authority.revision_of(item.key) for item in items):
+        if any(item.mod_revision < authority._revisions.get(item.key, 0) for item in items):
             self._node.world.counts[(9, "older answer not adopted")] += 1
 
     def _read_all(self) -> None:

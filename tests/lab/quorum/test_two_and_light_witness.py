@@ -62,7 +62,7 @@ def whole(two: Scenario) -> Iterator[None]:
 def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, count: int = 50) -> str:
     """Start a client that writes without pause on a machine; return the path of its log of acknowledged writes."""
     path = scenario.lab.folder / machine / f"{name}.txt"
-    line = python_module("quorate.lab.probes.store_prober", str(path), str(seconds))
+    line = python_module("real_nodes.store_prober", str(path), str(seconds))
     backends.start(
         scenario.lab.backend, scenario.lab.machine(machine), line, scenario.lab.folder / machine / f"{name}.log"
     )
@@ -72,7 +72,7 @@ def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, co
 
 def lost(scenario: Scenario, machine: str, path: str) -> str:
     """Return the numbers of acknowledged writes that the database lacks."""
-    line = python_module("quorate.lab.probes.store_prober", path, "missing")
+    line = python_module("real_nodes.store_prober", path, "missing")
     done = backends.run(scenario.lab.backend, scenario.lab.machine(machine), line, limit_s=30.0, capture=True)
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()

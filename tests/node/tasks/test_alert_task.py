@@ -9,6 +9,7 @@ from pathlib import Path
 from in_memory.commands_run import refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
+from twins.alerts_memory import MemoryAlertSender
 
 from quorate.client.connection import ANSWER_LIMIT_S
 from quorate.control.cluster.alert_receivers import (
@@ -24,7 +25,7 @@ from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error
 from quorate.node.tasks.alerts import AlertTask
-from quorate.ports.alerts import AlertMessage, MemoryAlertSender
+from quorate.ports.alerts import AlertMessage
 from quorate.runtime.overriding import override
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 import pytest
 from in_memory.task_context import GivenContext, logged
+from twins.fencing_memory import MemoryAgents
 from twins.store_memory import Fault, MemoryClient, MemoryStore
 
 from quorate.adapters.sealing import Keyring, new_key
@@ -26,7 +27,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Put
 from quorate.model.secret import fence_binding
 from quorate.node.tasks.fencing import FencingTask
-from quorate.ports.fencing import AgentAnswer, MemoryAgents
+from quorate.ports.fencing import AgentAnswer
 
 KEYS = new_key()
 TICK_S = 0.05

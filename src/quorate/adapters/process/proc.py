@@ -36,9 +36,3 @@ def start_time_ticks(pid: int) -> int:
     Raises OSError. The start time distinguishes the process from a later one with the same pid.
     """
     return int(stat_fields(pid)[19])
-
-
-def processor_ticks(pid: int) -> int:
-    """Return how long a process has used processors so far, in clock ticks. Raises OSError."""
-    fields = stat_fields(pid)
-    return int(fields[11]) + int(fields[12])

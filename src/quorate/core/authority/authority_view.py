@@ -124,10 +124,6 @@ class AuthorityView:
         """The newest epoch that this service knows."""
         return self.coordinator.record.epoch if self.coordinator else 0
 
-    def revision_of(self, key: str) -> int:
-        """Return the newest known revision that changed a key; 0 if this service has never seen the key."""
-        return self._revisions.get(key, 0)
-
     def is_past(self, key: str, revision: int) -> bool:
         """Return True if the key was changed or deleted after `revision`.
 

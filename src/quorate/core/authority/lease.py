@@ -162,13 +162,6 @@ class Lease:
         """Return True if this node may act as coordinator at `now` (rule 4)."""
         return self._has_role and now < self._role_until()
 
-    def acting_by_all(self, now: float) -> bool:
-        """Return True if this node acts as coordinator only because all nodes acknowledge it (rule 4).
-
-        In this case, the database has not confirmed the coordinator's role recently enough.
-        """
-        return self.acting(now) and now >= self._store_role_until
-
     def acknowledged_since(self, peer: Peer) -> float:
         """Return when this node sent the last heartbeat that `peer` acknowledged in this epoch; 0.0 if none."""
         return self._acknowledged_at.get(peer, 0.0)

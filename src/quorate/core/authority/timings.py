@@ -115,17 +115,6 @@ class Timings:
         """
         return max(self.suspicion_s, 2 * self.store_election_s) + self.declaration_wait_s
 
-    @property
-    def recovery_bound_s(self) -> float:
-        """Suspicion time + 2 x takeover bound: the time from the loss of all nodes to a settled membership.
-
-        The time for booting, for database writes and for the start of the groups must be added.
-
-        The node that forms the cluster waits for the recorded coordinator first. As the new coordinator, the node then
-        waits for the other nodes that were recorded as up and have not come back in that incarnation.
-        """
-        return self.suspicion_s + 2 * self.takeover_bound_s
-
     def problems(self) -> tuple[str, ...]:
         """Return the reasons why these timings must not be used; empty if they may be used."""
         found: list[str] = []

@@ -1,1 +1,1 @@
-"""Clients that use a service or the database without a pause, and write down each answer."""
+"""Clients that use a service without a pause, and write down each answer."""

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from quorate.core.authority.timings import FAST
 from quorate.model.base import LocalValue, replace
-from simulator.options import Options
+from simulator.options import Options, recovery_bound_s
 from simulator.run import Result, run_story
 from simulator.stories.scripts import cut, leave
 from simulator.world import World
@@ -73,7 +73,7 @@ def older_data_starts_first(world: World) -> None:
         world.power_off(older)
         world.at(world.now + 4.0, lambda: world.power_off(world.nodes[1]))
         world.at(world.now + 5.0, lambda: world.power_on(older))
-        limit_s = world.options.service_start_s * 2 + world.options.timings.recovery_bound_s + EXTRA_S
+        limit_s = world.options.service_start_s * 2 + recovery_bound_s(world.options.timings) + EXTRA_S
         world.at(world.now + 5.0 + limit_s, lambda: _online(world, "the node with older data is alone"))
         world.at(world.now + 5.0 + limit_s, lambda: world.power_on(world.nodes[1]))
 

@@ -75,7 +75,7 @@ class ServiceDecisions:
         self._resets = WatchdogClocks()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
-        self._report: Report | None = None
+        self.sentinel_report: Report | None = None
         self.paths: tuple[PathState, ...] = ()
         """Every path to every other node, as the sentinel last reported."""
         self._claimed_twice: tuple[int, ...] = ()
@@ -102,7 +102,7 @@ class ServiceDecisions:
             self.view.touched_all = True
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation is older than this service, so *stopping* was meant for it
-        self._report = report
+        self.sentinel_report = report
 
     def paths_measured(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
         """Record the paths that the sentinel measured, and the nodes that two machines claim to be."""
@@ -197,7 +197,7 @@ class ServiceDecisions:
 
         The assignment, the incarnation and the lease must still be valid.
         """
-        spec, report = command.spec, self._report
+        spec, report = command.spec, self.sentinel_report
         run, known = self.runs.get(spec.group), self.view.assignments.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
         if (
@@ -259,7 +259,7 @@ class ServiceDecisions:
 
     def step(self, now: float) -> None:
         """Decide everything that is due now."""
-        report = self._report
+        report = self.sentinel_report
         if report is None:
             self._due = None  # nothing can be decided before the first report of the sentinel
             return
@@ -312,7 +312,7 @@ class ServiceDecisions:
 
     def needs_step(self, now: float) -> bool:
         """Return False if the last step had nothing to do, no report has changed since then, and nothing is due."""
-        report = self._report
+        report = self.sentinel_report
         if report is None or self._settled is None or report.lasting() != self._settled:
             return True
         if self._lease_margin_s is not None and report.lease_until - report.now < self._lease_margin_s:
@@ -442,11 +442,6 @@ class ServiceDecisions:
     def runs(self) -> dict[str, GroupRun]:
         """The groups that run on this node, or are being ended."""
         return self._group_owner.runs
-
-    @property
-    def sentinel_report(self) -> Report | None:
-        """The latest report of the sentinel."""
-        return self._report
 
     @property
     def being_stopped(self) -> bool:

@@ -26,8 +26,8 @@ from pathlib import Path
 from typing import Final
 
 from quorate.cli.terminal import say
+from quorate.demo.run import SLACK_MS, Demo
 from quorate.lab import backends, outages
-from quorate.lab.demo.run import SLACK_MS, Demo
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
 from quorate.lab.probes.nfs_prober import LINE

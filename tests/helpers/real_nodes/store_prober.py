@@ -3,8 +3,8 @@
 Tests run this program on a node, with the node's certificate. The program ends after the given number of seconds. Each
 write has its own key with a number. The record has the boot time and the number of each acknowledged write.
 
-    python -m quorate.lab.probes.store_prober <record> <seconds>
-    python -m quorate.lab.probes.store_prober <record> missing      # acknowledged numbers that are not in the database
+    python -m real_nodes.store_prober <record> <seconds>
+    python -m real_nodes.store_prober <record> missing      # acknowledged numbers that are not in the database
 """
 
 from __future__ import annotations

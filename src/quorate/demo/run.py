@@ -1,6 +1,6 @@
 """Run a demo: start a real cluster, cause failures step by step, print a timeline, and check each step.
 
-`lab.demo.__main__` and `lab.demo.two_nodes` define the steps. The prober, not this module, measures how long the
+`demo.__main__` and `demo.two_nodes` define the steps. The prober, not this module, measures how long the
 service is interrupted.
 """
 

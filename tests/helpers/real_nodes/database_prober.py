@@ -1,6 +1,6 @@
 """Write rows into a PostgreSQL database without pause, and record which commits were acknowledged.
 
-    python -m quorate.lab.probes.database_prober --target 10.77.9.100:5432 --record FILE
+    python -m real_nodes.database_prober --target 10.77.9.100:5432 --record FILE
 
 Several clients insert one row after the other into the table `written`. A client that gets no answer within its limit
 connects again. For each acknowledged commit, the record has a line with the boot time in seconds and the number of the

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.lab.demo.run import SLACK_MS, WebServerDemo
+from quorate.demo.run import SLACK_MS, WebServerDemo
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import GROUP, PROGRAM
 from quorate.runtime.clock import boot_time_s

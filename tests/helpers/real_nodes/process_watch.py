@@ -13,13 +13,12 @@ address of such a group, and the test checks that its processes end.
 from __future__ import annotations
 
 import contextlib
-import os
 import threading
 from collections.abc import Callable, Iterator
-from typing import Final
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import Machine
+from quorate.lab.scenario import group_processes
 from quorate.runtime.clock import boot_time_s
 
 
@@ -34,11 +33,6 @@ def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
     finally:
         over.set()
         thread.join()
-
-
-PROCESS: Final = b"web_server.py"
-MOST_BYTES: Final = 1 << 16
-"""More than the command line of any process in a lab."""
 
 
 class ProcessWatch:
@@ -66,35 +60,3 @@ class ProcessWatch:
         if self._lab.backend.is_frozen(machine):
             self._thawing |= found
         return bool(found - self._thawing)
-
-
-def group_processes(lab: Lab, machine: Machine) -> list[int]:
-    """Return the process ids of the group's web server on a machine.
-
-    The process that starts the web server is left out, and also zombies.
-    """
-    return [pid for pid in lab.backend.processes(machine) if _is_web_server(_command_line(pid))]
-
-
-def _is_web_server(command_line: bytes) -> bool:
-    if PROCESS not in command_line:
-        return False
-    words = command_line.split(b"\0")
-    return b"-S" in words and any(word.endswith(PROCESS) for word in words)
-
-
-def _command_line(pid: int) -> bytes:
-    """Return the command line of a process, or nothing if it has ended.
-
-    The watch calls this some thousand times in a second, and `Path` needs four times as long.
-    """
-    try:
-        file = os.open(f"/proc/{pid}/cmdline", os.O_RDONLY)
-    except OSError:
-        return b""
-    try:
-        return os.read(file, MOST_BYTES)
-    except OSError:
-        return b""
-    finally:
-        os.close(file)

@@ -16,13 +16,12 @@ from typing import NoReturn
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.session import print_problem
 from quorate.cli.terminal import replace_unprintable_characters, say
+from quorate.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
+from quorate.demo.services import Services
+from quorate.demo.two_nodes import TwoNodes
 from quorate.lab.cluster import can_use_namespaces, clear
-from quorate.lab.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
-from quorate.lab.demo.services import Services
-from quorate.lab.demo.two_nodes import TwoNodes
 from quorate.lab.plan import LabError, default_folder
-from quorate.lab.process_watch import group_processes
-from quorate.lab.scenario import GROUP, prefer_own_programs
+from quorate.lab.scenario import GROUP, group_processes, prefer_own_programs
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override

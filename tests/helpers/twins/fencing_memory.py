@@ -1,0 +1,48 @@
+"""The twin of the port `ports.fencing`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from quorate.model.base import MutableState, field
+from quorate.ports.fencing import AgentAnswer
+
+
+class MemoryAgents(MutableState, dict=True):  # tests replace methods
+    """The twin of fence agents in memory: it has plugs that are on or off, and answers that a test can set."""
+
+    plugs: dict[str, bool] = {}
+    """Says for the name of each plug if the plug is on."""
+    installed: set[str] = field(default_factory=lambda: {"fence_twin"})
+    answers: list[AgentAnswer] = []
+    """The answers that the next calls return, whatever their action is."""
+    calls: list[dict[str, str]] = []
+
+    def has(self, agent: str) -> bool:
+        """Return True if a fence agent with this name is installed."""
+        return agent in self.installed
+
+    async def call(self, agent: str, inputs: Mapping[str, str], limit_s: float) -> AgentAnswer:
+        """Carry out the action on the plug in memory, or return the next answer that a test has set."""
+        del limit_s
+        self.calls.append(dict(inputs))
+        plug = inputs.get("plug", "")
+        if not self.has(agent):
+            return AgentAnswer(None, f"there is no agent {agent} on this machine")
+        if self.answers:
+            return self.answers.pop(0)
+        match inputs.get("action"):
+            case "monitor":
+                return AgentAnswer(0)
+            case _ if plug not in self.plugs:
+                return AgentAnswer(1, f"no plug {plug}")
+            case "status":
+                return AgentAnswer(0 if self.plugs[plug] else 2)
+            case "off":
+                self.plugs[plug] = False
+                return AgentAnswer(0)
+            case "on" | "reboot":
+                self.plugs[plug] = True
+                return AgentAnswer(0)
+            case action:
+                return AgentAnswer(1, f"no action {action}")
