@@ -5,17 +5,18 @@
 
 from __future__ import annotations
 
-import fcntl
 import gc
 import os
+import random
 import zlib
-from collections.abc import Generator
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
 from hypothesis import settings
+from in_soak import SEED
 from pages.conformance_report import REPORT, Checklist, markers_of, report_of
+from runner.outcomes import WITH_REAL_NODES
 from xdist.scheduler import LoadFileScheduling  # type: ignore[import-untyped]
 
 from quorate.runtime.overriding import override
@@ -23,12 +24,12 @@ from quorate.runtime.overriding import override
 settings.register_profile(
     "quorate",
     deadline=None,
-    derandomize="CI" in os.environ,
+    derandomize=not SEED,
     max_examples=int(os.environ.get("QUORATE_TEST_EXAMPLES", "15")),
 )
 settings.load_profile("quorate")
-"""A property has no time limit, because the machine may be busy; `bench/` measures time. In CI, every run uses the same
-examples. Other runs use new ones, and the soak uses many more."""
+"""A property has no time limit, because the machine may be busy; `bench/` measures time. `./test` always uses the same
+examples. The soak uses new ones, and many more."""
 
 pytest_plugins = [
     "common_fixtures",
@@ -39,12 +40,13 @@ pytest_plugins = [
 ]
 
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-_RUN = int(os.environ.get("QUORATE_TEST_RUN", "0"))
-"""`./test` runs tests with and without real nodes at the same time."""
 _CHECKOUT = 100 + zlib.crc32(str(Path(__file__).parent).encode()) % 100
 """Tests of two checkouts can run at the same time."""
 # Always set it: a worker inherits the value of the process that started it.
-os.environ["QUORATE_LAB_BLOCK"] = f"127.{_CHECKOUT}.{100 * _RUN + _WORKER}"
+os.environ["QUORATE_LAB_BLOCK"] = f"127.{_CHECKOUT}.{_WORKER}"
+
+_ORDER_SEED = os.environ.setdefault("QUORATE_TEST_ORDER", str(random.randrange(10**6)))
+"""Decides the order of the tests without real nodes. Workers inherit it, because all must have the same order."""
 
 _HOME = TemporaryDirectory(prefix="quorate-home-")
 """A home folder for the tests: `cluster create` writes a profile there, and must not replace one of the developer."""
@@ -116,13 +118,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite-decisions", action="store_true", help="write what is decided now into the transcripts")
 
 
-@pytest.hookimpl(wrapper=True)
-def pytest_collection() -> Generator[None, object, object]:
-    """Let the workers that have time collect one after the other, because only the first has to compile the tests."""
-    with Path(__file__).open() as file:
-        if _RUN:
-            fcntl.flock(file, fcntl.LOCK_EX)
-        return (yield)
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, exitstatus: int) -> None:
+    """Say how to get the same order again."""
+    if exitstatus == pytest.ExitCode.TESTS_FAILED:
+        terminalreporter.write_line(f"For the same order of tests, set QUORATE_TEST_ORDER={_ORDER_SEED}")
 
 
 def pytest_collection_finish() -> None:
@@ -130,12 +129,18 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-def _rank(item: pytest.Item) -> int:
-    return ORDER.index(item.path.stem) if item.path.stem in ORDER else len(ORDER)
+def _rank(item: pytest.Item) -> tuple[int, float, float]:
+    """Tests on real nodes come first, in their order. The other files, and the tests of each, come in random order."""
+    if item.path.stem in ORDER:
+        return ORDER.index(item.path.stem), 0, 0
+    if item.nodeid.startswith(WITH_REAL_NODES):
+        return len(ORDER), 0, 0
+    of_file, of_test = (random.Random(f"{_ORDER_SEED} {name}").random() for name in (item.path.name, item.nodeid))
+    return len(ORDER) + 1, of_file, of_test
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Refuse a marker with an unknown id, because it would test nothing. Run the longest files first."""
+    """Put the tests in order. Refuse a marker with an unknown id, because it would test nothing."""
     items.sort(key=_rank)
     if config.args == config.getini("testpaths"):
         config.stash[REPORT] = report_of(items)  # before any test is deselected

@@ -19,7 +19,7 @@ import schemathesis
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
 from in_memory.node_in_memory import NodeInMemory, faces_world
-from in_soak import first
+from in_soak import SEED, first
 from schemathesis import APIOperation, Case, Config, GenerationMode
 from schemathesis.checks import CheckFunction
 from schemathesis.core.result import Ok
@@ -157,7 +157,7 @@ def is_number(value: object) -> bool:
 def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluster: Cluster) -> None:
     operation = operations()[label]
 
-    @seed(1)
+    @seed(SEED + 1)
     @settings(
         max_examples=count,
         database=None,

@@ -1,10 +1,16 @@
-"""Parameters for long tests: `./test` uses the first few, and `./test --soak` the others."""
+"""What differs between `./test` and the soak: how many parameters a long test gets, and the seed."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
+from typing import Final
 
 import pytest
+
+SEED_VARIABLE: Final = "QUORATE_TEST_SEED"
+SEED: Final = int(os.environ.get(SEED_VARIABLE, "0"))
+"""The seed for everything that tests draw at random. It is 0 in `./test`, and new in each run of the soak."""
 
 
 def first(count: int, values: Sequence[object]) -> list[object]:

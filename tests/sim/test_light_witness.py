@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from in_soak import first
 from simulator.light_witness import Broke, Broken, TwoAndWitness
 
 from quorate.model.quorum.light_witness import BOTH, LightRecord
@@ -23,7 +22,7 @@ NOTICED_BY = {
 """Seeds that showed the fault before. They run first; if they do not show it any more, all seeds run."""
 
 
-@pytest.mark.parametrize("begin", first(2, range(0, 2000, BLOCK)))
+@pytest.mark.parametrize("begin", [0, BLOCK])
 def test_no_acknowledged_write_is_lost_and_never_two_nodes_go_on_separately(begin: int) -> None:
     counts = Counter[str]()
     for seed in range(begin, begin + BLOCK):

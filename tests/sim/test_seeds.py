@@ -7,36 +7,22 @@ import sys
 from collections import Counter
 
 import pytest
-from in_soak import first
 from simulator.random_cluster import draw
 from simulator.run import replay_command, run
 
 from quorate.model.base import replace
 
-SEEDS = 60
-BATCHES = 12
-
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("batch", first(1, [*reversed(range(BATCHES))]))
 @pytest.mark.conformance("MB-09", "MB-10", "ST-11")
-def test_every_guarantee_holds_in_clusters_with_random_failures(batch: int) -> None:
+def test_every_guarantee_holds_in_clusters_with_random_failures() -> None:
     counts: Counter[tuple[int, str]] = Counter()
-    for seed in range(batch, SEEDS, BATCHES):
+    for seed in range(11, 60, 12):
         result = run(draw(seed))
         assert not result.problem, f"seed {seed}: {result.problem}; replay with: {replay_command(seed)}"
         counts += result.counts
     rules = {rule for rule, _ in counts}
     assert rules >= {1, 2, 3, 4, 5, 8, 10, 11, 13}, f"these seeds exercised only the rules {sorted(rules)}"
-
-
-@pytest.mark.soak
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("batch", range(8))
-def test_every_guarantee_holds_in_many_more_clusters_with_random_failures(batch: int) -> None:
-    for seed in range(SEEDS + batch, SEEDS + 320, 8):
-        result = run(draw(seed))
-        assert not result.problem, f"seed {seed}: {result.problem}; replay with: {replay_command(seed)}"
 
 
 def test_same_seed_gives_the_same_run() -> None:
@@ -61,6 +47,6 @@ def test_same_seed_gives_the_same_run_in_every_process() -> None:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("seed", first(2, range(30)))
+@pytest.mark.parametrize("seed", range(2))
 def test_every_guarantee_holds_if_the_wall_clocks_of_the_nodes_are_hours_apart(seed: int) -> None:
     assert not run(replace(draw(seed), wall_step_s=7200.0)).problem

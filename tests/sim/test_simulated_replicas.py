@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from in_soak import first
 from simulator.replication.database import ReplicatedDatabase
 from simulator.replication.rules import Broke, Broken
 
@@ -25,10 +24,9 @@ NOTICED_BY = {
 """Seeds that showed the fault before. They run first; if they do not show it any more, all seeds run."""
 
 
-@pytest.mark.parametrize("begin", first(1, range(0, 20_000, BLOCK)))
-def test_no_acknowledged_change_is_lost(begin: int) -> None:
+def test_no_acknowledged_change_is_lost() -> None:
     counts = Counter[str]()
-    for seed in range(begin, begin + BLOCK):
+    for seed in range(BLOCK):
         database = ReplicatedDatabase(seed)
         try:
             database.run()

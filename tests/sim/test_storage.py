@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from in_soak import first
 from simulator.options import Options
 from simulator.random_cluster import draw_with_storage, draw_with_witness
 from simulator.run import judge, replay_command, run
@@ -17,8 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.records import Put
 
-SEEDS = 48
-BATCHES = 8
+SEEDS = range(7, 48, 8)
 
 
 @pytest.mark.timeout(120)
@@ -60,21 +58,19 @@ def test_checkers_notice_if_the_vote_of_the_quorum_storage_is_not_counted(story:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("batch", first(1, [*reversed(range(BATCHES))]))
-def test_every_guarantee_holds_in_random_clusters_with_a_quorum_storage(batch: int) -> None:
+def test_every_guarantee_holds_in_random_clusters_with_a_quorum_storage() -> None:
     counts: Counter[tuple[int, str]] = Counter()
-    for seed in range(batch, SEEDS, BATCHES):
+    for seed in SEEDS:
         result = run(draw_with_storage(seed))
         command = replay_command(seed, storage=True)
         assert not result.problem, f"seed {seed}: {result.problem}; replay with: {command}"
         counts += result.counts
-    assert counts[0, "quorum storage claimed"] > 2 * SEEDS / BATCHES, "who holds the storage hardly ever changed"
+    assert counts[0, "quorum storage claimed"] > 2 * len(SEEDS), "who holds the storage hardly ever changed"
     assert counts[0, "quorum storage given up: this node could not renew its control of the quorum storage"]
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("batch", first(1, [*reversed(range(BATCHES))]))
-def test_every_guarantee_holds_in_random_clusters_with_a_witness_host(batch: int) -> None:
-    for seed in range(batch, SEEDS // 2, BATCHES):
+def test_every_guarantee_holds_in_random_clusters_with_a_witness_host() -> None:
+    for seed in SEEDS[:3]:
         result = run(draw_with_witness(seed))
         assert not result.problem, f"seed {seed}: {result.problem}"

@@ -51,6 +51,11 @@ def test_only_an_open_behaviour_can_say_what_the_product_does_instead() -> None:
         Report(replace(LIST, instead={"AA-01": "nothing"}), {"AA-01": ["tests/x.py::test_y"]})
 
 
+def test_behaviour_is_open_while_its_test_in_the_soak_has_no_recorded_pass() -> None:
+    report = Report(LIST, {"AA-01": ["tests/x.py::test_y"]}, frozenset({"AA-01"}))
+    assert "| AA-01 | 1 | open | y | its tests run only in the soak, whose record has no pass" in report.page()
+
+
 def test_open_behaviour_in_a_complete_area_is_reported() -> None:
     lists = replace(LIST, complete=frozenset({"AA"}))
     assert Report(lists, {"AA-01": ["tests/x.py::test_y"]}).missing_lines() == ["AA-02"]

@@ -18,7 +18,7 @@ import quorate
 
 HOMES = {
     "cryptography": ["adapters.passwords", "adapters.pki", "adapters.sealing", "certificates"],
-    "h11": ["adapters.http_connection", "resource_host.program_http"],
+    "h11": ["adapters.http_connection", "resource_host.facilities.program_http"],
     "h2": ["adapters.etcd.http2"],
     "httpx2": ["runtime.http_clients"],
     "jinja2": ["web.templating"],
@@ -69,7 +69,7 @@ SENTINEL = [
     "wire.holdings",
     "wire.lease_page",
     "runtime.clock",
-    "adapters.packet_filter",
+    "adapters.kernel.packet_filter",
 ]
 """The modules of the sentinel (design section 2). Their own imports also belong to it."""
 

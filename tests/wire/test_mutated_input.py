@@ -22,7 +22,7 @@ import file_and_request_parsers
 import pytest
 from file_and_request_parsers import Parser
 from in_memory.node_in_memory import cluster_spec, node_spec
-from in_soak import first
+from in_soak import SEED, first
 
 from quorate.adapters import pki
 from quorate.adapters.etcd import log_end, messages, peers, protobuf
@@ -354,7 +354,7 @@ def read(name: str, data: bytes) -> None:
 @pytest.mark.parametrize("count", first(1, [300, 100_000]))
 @pytest.mark.parametrize("name", PARSERS)
 def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int) -> None:
-    chance = random.Random(f"{name} {count}")
+    chance = random.Random(f"{name} {count + SEED}")
     for _ in range(count // PARSERS[name].effort):
         read(name, mutated(chance.choice(PARSERS[name].samples), chance))
 

@@ -3,7 +3,8 @@
 pytest collects the tests without running them. Each marker `conformance("CF-01", ...)` adds its test to that line of
 the checklist. A line is *tested* if a test has its marker, *not applicable* if docs/conformance-ids.toml gives a
 reason, and otherwise *open*. For an open line, the ids file can say what the product does instead. Tests that are
-always skipped or expected to fail do not count.
+always skipped or expected to fail do not count. `./test` checks in each run that a test of each tested line has passed.
+A line whose tests run only in the soak is tested only if the record of the soak has a pass for it.
 
     scripts/conformance            write both files
     scripts/conformance --check    report if they are current; exit 1 if not
@@ -22,6 +23,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+from runner import soak
 
 ROOT = Path(__file__).resolve().parents[3]
 IDS = ROOT / "docs/conformance-ids.toml"
@@ -33,7 +35,11 @@ HEAD = """# Conformance
 `scripts/conformance` writes this page from the tests; do not edit it. A test has the number of a behaviour only if the
 test fails when Quorate does not show this behaviour. The column *Behaviour* has the names of these tests. Tier 1
 belongs to the first complete release, tier 2 to later ones. In a complete area, each line needs a test or a reason.
+
+A line counts as tested only with a pass: in each run of `./test`, or in the last run of its part of the soak
+(`tests/soak-record.jsonl`).
 """
+NO_PASS: Final = "its tests run only in the soak, whose record has no pass for them"
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,25 +75,30 @@ class Report:
 
     checklist: Checklist
     tests: Mapping[str, list[str]]
+    without_pass: frozenset[str] = frozenset()
+    """Lines whose tests run only in the soak, and have no recorded pass."""
 
     def __post_init__(self) -> None:
         if both := sorted(set(self.tests) & {*self.checklist.reasons, *self.checklist.instead}):
             raise ValueError(f"these lines are tested, so they do apply; take them out of {IDS.name}: {both}")
 
     def reason(self, line: str) -> str | None:
-        """Return why the line is not tested, if the ids file says so."""
+        """Return why the line is not tested, if that is known."""
+        if line in self.without_pass:
+            return NO_PASS
         return self.checklist.reasons.get(line) or self.checklist.instead.get(line)
 
     def status(self, line: str) -> str:
         """Return `tested`, `not_applicable` or `open`."""
-        if line in self.tests:
+        if line in self.tests and line not in self.without_pass:
             return "tested"
         return "not_applicable" if line in self.checklist.reasons else "open"
 
     def missing_lines(self) -> list[str]:
         """Return the lines of complete areas that have neither a test nor a reason."""
         lists = self.checklist
-        return [line for line in lists.tiers if line[:2] in lists.complete and self.status(line) == "open"]
+        settled = {*self.tests, *lists.reasons}
+        return [line for line in lists.tiers if line[:2] in lists.complete and line not in settled]
 
     def data(self) -> str:
         """Return the file for programs."""
@@ -153,13 +164,17 @@ REPORT: Final = pytest.StashKey["Report"]()
 def report_of(items: Iterable[pytest.Item]) -> Report:
     """Return the report of these collected tests."""
     tests: defaultdict[str, set[str]] = defaultdict(set)
+    with_pass = set(soak.recorded_behaviours(soak.read_parts(ROOT), soak.read_record(ROOT)))
     for item in items:
         if any(item.get_closest_marker(idle) for idle in ("skip", "xfail")):
             continue
         for line in markers_of(item):
             whole = item.nodeid.partition("[")[0]  # one entry for all cases, if all of them have the marker
             tests[line].add(whole if line in _of_all_cases(item) else item.nodeid)
-    return Report(Checklist.committed(), {line: sorted(names) for line, names in tests.items()})
+            if not item.get_closest_marker("soak"):
+                with_pass.add(line)
+    listed = {line: sorted(names) for line, names in tests.items()}
+    return Report(Checklist.committed(), listed, frozenset(tests.keys() - with_pass))
 
 
 def stale_files(report: Report) -> list[Path]:

@@ -1,0 +1,53 @@
+"""Report which share of the lines and branches of each package the tests reach, and keep this share from falling."""
+
+from __future__ import annotations
+
+import json
+import math
+import tomllib
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from coverage import Coverage
+
+FLOORS: Final = "tests/coverage.toml"
+SLACK: Final = 0.3
+"""Percentage points between a figure and its new floor. Some branches depend on the order of events."""
+LARGEST_GAP: Final = 2.0
+"""Percentage points by which a figure may be above its floor. A floor far below would let coverage fall unnoticed."""
+
+
+def measured(root: Path, data: Sequence[Path], report: Path) -> dict[str, float]:
+    """Return the percentage of each package, and of `all`. Write the lines that no test has reached to `report`."""
+    coverage = Coverage(data_file=report.with_suffix(".data"), config_file=root / "pyproject.toml")
+    coverage.erase()
+    coverage.combine([str(path) for path in data], strict=True, keep=True)
+    with report.open("w") as file:
+        coverage.report(file=file, show_missing=True, skip_covered=True)
+    coverage.json_report(outfile=str(report.with_suffix(".json")))
+    reached, existing = Counter[str](), Counter[str]()
+    for name, figures in json.loads(report.with_suffix(".json").read_text())["files"].items():
+        package, is_folder, _ = name.rpartition("src/quorate/")[2].partition("/")
+        for row in (package, "all") if is_folder else ("all",):
+            reached[row] += figures["summary"]["covered_lines"] + figures["summary"]["covered_branches"]
+            existing[row] += figures["summary"]["num_statements"] + figures["summary"]["num_branches"]
+    return {row: 100 * reached[row] / existing[row] for row in sorted(existing, key=lambda row: (row == "all", row))}
+
+
+def read_floors(root: Path) -> dict[str, float]:
+    return tomllib.loads((root / FLOORS).read_text())
+
+
+def problems(figures: Mapping[str, float], floors: Mapping[str, float]) -> list[str]:
+    """Return a line for each package that is below its floor, or whose floor must rise."""
+    found = list[str]()
+    for package, figure in figures.items():
+        floor = floors.get(package, 0.0)
+        if figure < floor:
+            found.append(f"{package} has fallen to {figure:.1f} %, below {floor} %: test the new code, or remove it")
+        elif figure > floor + LARGEST_GAP:
+            raised = math.floor((figure - SLACK) * 10) / 10
+            found.append(f"{package} has risen to {figure:.1f} %: write `{package} = {raised}` in {FLOORS}")
+    return found

@@ -1,0 +1,85 @@
+"""A plugin of pytest that writes the outcome of each test into a file, so that nobody has to search its output."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final, Literal
+
+import msgspec
+import pytest
+
+from quorate.runtime.clock import boot_time_s
+
+WITH_REAL_NODES: Final = ("tests/lab/", "tests/packaging/")
+"""The folders with tests on real nodes."""
+
+Result = Literal["passed", "skipped", "failed"]
+_BEST_FIRST: Final[tuple[Result, ...]] = ("passed", "skipped", "failed")
+
+
+class Outcome(msgspec.Struct, frozen=True):
+    """What became of one test, with its set-up and its teardown. Times are those of `boot_time_s`."""
+
+    test: str
+    result: Result
+    began_s: float = 0.0
+    ended_s: float = 0.0
+    on_real_nodes: bool = False
+    behaviours: tuple[str, ...] = ()
+    """The lines of docs/conformance.md that the test shows."""
+
+    @property
+    def file(self) -> str:
+        return self.test.partition("::")[0]
+
+
+def worse(one: Result, other: Result) -> Result:
+    return max(one, other, key=_BEST_FIRST.index)
+
+
+def read_outcomes(path: Path) -> dict[str, Outcome]:
+    """Return the last outcome of each test. A file that could not be loaded counts as one failed test."""
+    return {outcome.test: outcome for outcome in msgspec.json.Decoder(Outcome).decode_lines(path.read_bytes())}
+
+
+class _Writer:
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._running: dict[str, tuple[float, Result]] = {}
+
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        self._running[nodeid] = (boot_time_s(), "passed")
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        began_s, result = self._running.get(report.nodeid, (boot_time_s(), "passed"))
+        result = worse(result, "failed" if report.failed else "skipped" if report.skipped else "passed")
+        self._running[report.nodeid] = (began_s, result)
+        if report.when == "teardown" or report.failed:  # a worker that crashes reports no teardown
+            is_real = report.nodeid.startswith(WITH_REAL_NODES) and bool({"root", "etcd"} & report.keywords.keys())
+            lines = tuple(str(line) for name, line in report.user_properties if name == "behaviour")
+            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines))
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.failed:
+            self._write(Outcome(report.nodeid, "failed"))
+
+    def _write(self, outcome: Outcome) -> None:
+        with self._path.open("ab") as file:
+            file.write(msgspec.json.encode(outcome) + b"\n")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--outcomes", type=Path, help="append the outcome of each test to this file")
+    parser.addoption("--only", action="append", help="run only this test; it is no error if it does not exist")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if not hasattr(config, "workerinput"):  # workers of xdist send their reports to the process that started them
+        config.pluginmanager.register(_Writer(config.getoption("outcomes")))
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if only := config.getoption("only"):
+        items[:] = [item for item in items if item.nodeid in only]
+    for item in items:
+        item.user_properties += [("behaviour", line) for mark in item.iter_markers("conformance") for line in mark.args]

@@ -1,0 +1,151 @@
+"""One run of checks and tests. It counts each of them once, and repeats a test only after a stall of the machine."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from promises import FINDINGS
+
+from quorate.runtime.clock import boot_time_s
+from runner.outcomes import Outcome, Result, read_outcomes
+from runner.stalls import Stall, read_stalls
+
+PYTEST: Final = (sys.executable, "-m", "pytest", "-q", "-rfE", "--tb=short", "-p", "runner.outcomes")
+_ADVICE: Final = "read the first failure, and find its cause; run this test alone: .venv/bin/python -m pytest TEST"
+
+
+def say(text: str = "") -> None:
+    print(text, flush=True)
+
+
+class Run:
+    """Runs programs in the folder `root`, and keeps its own files in `scratch`."""
+
+    def __init__(self, root: Path, scratch: Path) -> None:
+        self.root = root
+        self.stalls = scratch / "stalls"
+        self._findings = scratch / "findings"
+        self._outcomes = scratch / "outcomes"
+        self._findings.touch()
+        self.outcomes: dict[str, Outcome] = {}
+        """Of tests by their ids, and of checks by their headings."""
+        self.repeated: dict[str, Stall] = {}
+
+    def with_result(self, result: Result) -> list[str]:
+        return [name for name, outcome in self.outcomes.items() if outcome.result == result]
+
+    def passed_behaviours(self) -> set[str]:
+        """Return the lines of the conformance list that have a test in this run that passed, and none that failed."""
+        passed, failed = (
+            {line for name in self.with_result(result) for line in self.outcomes[name].behaviours}
+            for result in ("passed", "failed")
+        )
+        return passed - failed
+
+    def check(self, heading: str, advice: str, find_problems: Callable[[], str]) -> None:
+        """Run a check that is no test. It returns its problems as text."""
+        say(f"\n== {heading}")
+        began_s = boot_time_s()
+        if problems := find_problems():
+            say(problems.rstrip())
+        self._count({heading: Outcome(heading, "failed" if problems else "passed")})
+        _say_result(began_s, advice if problems else "")
+
+    def check_program(self, heading: str, advice: str, *words: str) -> None:
+        """Run a program as a check. Show its output only if it fails."""
+
+        def find_problems() -> str:
+            done = subprocess.run(words, cwd=self.root, capture_output=True, text=True, check=False)
+            return f"{done.stdout}{done.stderr}exit status {done.returncode}" if done.returncode else ""
+
+        self.check(heading, advice, find_problems)
+
+    def tests(
+        self,
+        heading: str,
+        options: Sequence[str],
+        paths: Sequence[str] = (),
+        *,
+        environment: Mapping[str, str] = {},
+        as_root: bool = False,
+    ) -> None:
+        """Run pytest, and then once more the tests on real nodes that have failed while the machine stood still."""
+        say(f"\n== {heading}")
+        began_s = boot_time_s()
+        found = self._pytest(heading, [*options, *paths], environment, as_root=as_root)
+        if excused := self._excused(found):
+            for name, stall in excused.items():
+                say(f"   once more, because the machine stood still for {stall.length_s:.2f} s during it: {name}")
+            files = sorted({found[name].file for name in excused})  # a test can need the tests before it in its file
+            again = self._pytest(heading, [*options, *files], environment, as_root=as_root)
+            found |= {name: outcome for name, outcome in again.items() if name in excused or outcome.result == "failed"}
+            self.repeated |= excused
+        self._count(found)
+        _say_result(began_s, _ADVICE if any(outcome.result == "failed" for outcome in found.values()) else "")
+
+    def check_promises(self) -> None:
+        self.check("promises", "find the cause, even if the test passes the next time", self._findings.read_text)
+
+    def say_totals(self) -> None:
+        """Print the end of the output. Its last line is `N passed, N failed`."""
+        say()
+        for name, stall in self.repeated.items():
+            say(f"repeated after a stall of {stall.length_s:.2f} s: {name}")
+        for result in ("skipped", "failed"):
+            for name in self.with_result(result):
+                say(f"{result}: {name}")
+        say(f"{len(self.with_result('passed'))} passed, {len(self.with_result('failed'))} failed")
+
+    def include(self, other: Run) -> None:
+        """Count the checks and tests of another run, too."""
+        self._count(other.outcomes)
+        self.repeated |= other.repeated
+
+    def _count(self, found: Mapping[str, Outcome]) -> None:
+        """Count each test once. A pass never replaces a failure."""
+        failed = set(self.with_result("failed"))
+        self.outcomes |= {name: outcome for name, outcome in found.items() if name not in failed}
+
+    def _excused(self, found: Mapping[str, Outcome]) -> dict[str, Stall]:
+        """Return the failed tests that may run once more, each with its longest stall."""
+        if self._findings.read_text():
+            return {}
+        stalls = sorted(read_stalls(self.stalls), key=lambda stall: stall.length_s)
+        failed = [outcome for outcome in found.values() if outcome.result == "failed" and outcome.on_real_nodes]
+        return {one.test: stall for one in failed for stall in stalls if stall.is_within(one.began_s, one.ended_s)}
+
+    def _pytest(
+        self, heading: str, arguments: Sequence[str], environment: Mapping[str, str], *, as_root: bool
+    ) -> dict[str, Outcome]:
+        self._outcomes.write_bytes(b"")
+        variables = {**environment, FINDINGS: str(self._findings)}
+        words = [*PYTEST, f"--outcomes={self._outcomes}", *arguments]
+        if as_root and os.geteuid() != 0:
+            # Nothing that belongs to root may stay behind in the tree.
+            kept = {name: value for name, value in os.environ.items() if name.startswith("QUORATE_") or name == "PATH"}
+            given = {**kept, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
+            words = ["sudo", "env", *map("=".join, given.items()), *words, "-p", "no:cacheprovider"]
+        with subprocess.Popen(words, cwd=self.root, env={**os.environ, **variables}) as pytest:
+            try:
+                status = pytest.wait()
+            except KeyboardInterrupt:
+                pytest.wait()  # it has got the signal, too, and removes its labs
+                raise
+        found = read_outcomes(self._outcomes)
+        has_failure = any(outcome.result == "failed" for outcome in found.values())
+        is_empty = status == 5 and any(word.startswith("--only=") for word in arguments)
+        if status != int(has_failure) and not is_empty and not any("::" not in name for name in found):
+            # pytest has not run all tests, or has had an error outside of them. No second try can erase this.
+            name = f"{heading}: pytest ended with status {status}"
+            found[name] = Outcome(name, "failed")
+        return found
+
+
+def _say_result(began_s: float, advice: str) -> None:
+    seconds = f"{boot_time_s() - began_s:.1f} s"
+    say(f"   FAILED after {seconds}\n   what to do: {advice}" if advice else f"   passed in {seconds}")

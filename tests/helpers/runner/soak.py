@@ -1,0 +1,83 @@
+"""The parts of the soak (tests/soak.toml), and the record of their runs (tests/soak-record.jsonl)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import Final, Literal
+
+import msgspec
+
+PARTS: Final = "tests/soak.toml"
+RECORD: Final = "tests/soak-record.jsonl"
+
+
+class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One part. tests/soak.toml explains the fields."""
+
+    about: str
+    tests: tuple[str, ...] = ()
+    marks: str = ""
+    as_root: bool = True
+    workers: int = 2
+    environment: dict[str, str] = {}
+    measures_coverage: bool = False
+
+
+class Entry(msgspec.Struct, frozen=True, kw_only=True):
+    """One run of one part."""
+
+    part: str
+    date: str
+    """The end of the run, in UTC."""
+    commit: str
+    """It ends with `-dirty` if the tree had changes that were not committed."""
+    result: Literal["passed", "failed"]
+    seconds: int
+    seed: int
+    passed: int
+    failed: tuple[str, ...] = ()
+    repeated: tuple[str, ...] = ()
+    behaviours: tuple[str, ...] = ()
+    """The lines of docs/conformance.md whose tests have passed."""
+
+
+def read_parts(root: Path) -> dict[str, Part]:
+    return msgspec.toml.decode((root / PARTS).read_bytes(), type=dict[str, Part])
+
+
+def read_record(root: Path) -> list[Entry]:
+    """Return all runs, the oldest first."""
+    return sorted(msgspec.json.Decoder(Entry).decode_lines((root / RECORD).read_bytes()), key=lambda entry: entry.date)
+
+
+def add_to_record(root: Path, entry: Entry) -> None:
+    with (root / RECORD).open("ab") as file:
+        file.write(msgspec.json.encode(entry) + b"\n")
+
+
+def last_runs(parts: Iterable[str], record: Sequence[Entry]) -> dict[str, Entry | None]:
+    last = {entry.part: entry for entry in record}
+    return {part: last.get(part) for part in parts}
+
+
+def oldest_first(parts: Iterable[str], record: Sequence[Entry]) -> list[str]:
+    """Return the parts by the date of their last run. Parts that have never run, or have failed, come first."""
+    dates = {part: run.date if run and run.result == "passed" else "" for part, run in last_runs(parts, record).items()}
+    return sorted(dates, key=dates.__getitem__)
+
+
+def recorded_behaviours(parts: Iterable[str], record: Sequence[Entry]) -> frozenset[str]:
+    """Return the lines of the conformance list whose tests have passed in the last run of their part."""
+    return frozenset(line for run in last_runs(parts, record).values() if run for line in run.behaviours)
+
+
+def failed_seeds(part: str, record: Sequence[Entry]) -> dict[int, set[str]]:
+    """Return each seed with which tests of this part have ever failed, with these tests."""
+    found = defaultdict[int, set[str]](set)
+    for entry in record:
+        for test in entry.failed:
+            if entry.part == part and "::" in test:
+                found[entry.seed].add(test)
+    return found

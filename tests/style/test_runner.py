@@ -1,0 +1,183 @@
+"""`./test` never hides a failure, counts each test once, and runs every test of the soak in some part."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+from typing import Final
+
+import pytest
+from runner import branch_coverage, soak
+from runner.run import Run
+from runner.stalls import SHORTEST_STALL_S, measuring_stalls, read_stalls
+
+ROOT: Final = Path(__file__).parents[2]
+TESTS: Final = """
+import pathlib, pytest
+from promises import check_one_owner
+from quorate.runtime.clock import boot_time_s
+
+def stand_still(ended_s=None):
+    pathlib.Path("stalls").write_text(f"{{ended_s or boot_time_s()}} 0.75")
+
+@pytest.mark.etcd
+@pytest.mark.conformance("AA-01")
+def test_passes():
+    pass
+
+@pytest.mark.etcd
+@pytest.mark.conformance("AA-02")
+def test_fails_once():
+    with open("tries", "a") as file:
+        file.write("x")
+    if pathlib.Path("tries").read_text() == "x":
+        {failure}
+"""
+AFTER_A_STALL: Final = "stand_still(); raise TimeoutError"
+TWO_OWNERS: Final = """try:
+            check_one_owner(["node1 and node2"])
+        finally:
+            stand_still(); raise TimeoutError"""
+
+
+def run_tests(root: Path, failure: str, *, folder: str = "lab", other_file: str = "") -> Run:
+    """Run a tiny project with a test that passes, and a test that fails at its first try."""
+    (root / "tests" / folder).mkdir(parents=True)
+    (root / "tests" / folder / "test_once.py").write_text(TESTS.format(failure=failure))
+    (root / "tests/test_other.py").write_text(other_file)
+    (root / "pytest.ini").write_text("[pytest]\nmarkers =\n  etcd\n  conformance\n")
+    run = Run(root, root)
+    run.stalls.touch()
+    run.tests("tests", (), environment={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})  # plugins need seconds to load
+    run.check_promises()
+    run.say_totals()
+    return run
+
+
+@pytest.mark.slow
+def test_test_on_real_nodes_runs_once_more_after_a_stall(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    run = run_tests(tmp_path, AFTER_A_STALL)
+    assert capfd.readouterr().out.splitlines()[-2:] == [
+        "repeated after a stall of 0.75 s: tests/lab/test_once.py::test_fails_once",
+        "3 passed, 0 failed",
+    ]
+    assert run.passed_behaviours() == {"AA-01", "AA-02"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("failure", "folder", "failures"),
+    [
+        pytest.param("stand_still(ended_s=1); raise TimeoutError", "lab", 1, id="stall at another time"),
+        pytest.param(AFTER_A_STALL, "api", 1, id="no real nodes"),
+        pytest.param(TWO_OWNERS, "lab", 2, id="broken promise"),
+    ],
+)
+def test_no_other_failure_gets_a_second_try(tmp_path: Path, failure: str, folder: str, failures: int) -> None:
+    run = run_tests(tmp_path, failure, folder=folder)
+    assert (tmp_path / "tries").read_text() == "x"
+    assert len(run.with_result("failed")) == failures
+    assert run.passed_behaviours() == {"AA-01"}
+
+
+@pytest.mark.slow
+def test_file_that_cannot_be_loaded_fails_the_run(tmp_path: Path) -> None:
+    assert run_tests(tmp_path, "pass", other_file="import missing").with_result("failed") == ["tests/test_other.py"]
+
+
+@pytest.mark.slow
+def test_pytest_that_dies_in_a_test_fails_the_run(tmp_path: Path) -> None:
+    run = run_tests(tmp_path, "import os; os._exit(3)")
+    assert run.with_result("failed") == ["tests: pytest ended with status 3"]
+
+
+def test_failed_check_stays_failed_if_it_passes_later(tmp_path: Path) -> None:
+    run = Run(tmp_path, tmp_path)
+    run.check_program("types", "repair them", "false")
+    run.check_program("types", "repair them", "true")
+    assert (run.with_result("passed"), run.with_result("failed")) == ([], ["types"])
+
+
+@pytest.mark.slow
+def test_time_in_which_no_process_runs_is_measured_as_a_stall(tmp_path: Path) -> None:
+    with measuring_stalls(tmp_path / "stalls") as meter:
+        os.kill(meter, signal.SIGSTOP)
+        os.waitpid(meter, os.WUNTRACED)
+        threading.Event().wait(2 * SHORTEST_STALL_S)
+        os.kill(meter, signal.SIGCONT)
+    assert max(stall.length_s for stall in read_stalls(tmp_path / "stalls")) >= SHORTEST_STALL_S
+
+
+def test_coverage_may_not_fall_and_its_floor_must_follow_it_upwards() -> None:
+    found = branch_coverage.problems({"api": 89.96, "cli": 81.0, "core": 97.55}, {"api": 90, "cli": 80, "core": 95})
+    assert [line.split()[0] for line in found] == ["api", "core"]
+    assert "write `core = 97.2`" in found[1]
+    assert branch_coverage.read_floors(ROOT)["core"] >= 95
+
+
+def entry(part: str, day: int, *, failed: tuple[str, ...] = (), behaviours: tuple[str, ...] = ()) -> soak.Entry:
+    return soak.Entry(
+        part=part,
+        date=f"2026-01-{day:02}",
+        commit="c",
+        result="failed" if failed else "passed",
+        seconds=1,
+        seed=day,
+        passed=1,
+        failed=failed,
+        behaviours=behaviours,
+    )
+
+
+RECORD: Final = (
+    entry("a", 1, failed=("x.py::test_x", "promises")),
+    entry("b", 2, behaviours=("AA-01",)),
+    entry("c", 3, behaviours=("AA-02",)),
+    entry("a", 4),
+    entry("c", 5, failed=("y.py::test_y",)),
+)
+
+
+def test_parts_that_failed_or_never_ran_are_the_stalest() -> None:
+    assert soak.oldest_first("abcd", RECORD) == ["c", "d", "b", "a"]
+
+
+def test_behaviour_loses_its_recorded_pass_when_its_part_no_longer_shows_it() -> None:
+    assert soak.recorded_behaviours("abc", RECORD) == {"AA-01"}
+    assert soak.recorded_behaviours("ac", RECORD) == set()
+
+
+def test_seed_that_failed_is_kept_after_its_part_has_passed() -> None:
+    assert soak.failed_seeds("a", RECORD) == {1: {"x.py::test_x"}}
+
+
+def test_each_file_with_tests_for_the_soak_is_in_one_part() -> None:
+    parts = [part for part in soak.read_parts(ROOT).values() if part.marks in {"", "soak"}]
+    assert [path for part in parts for path in part.tests if not (ROOT / path).exists()] == []
+    for_the_soak = re.compile(r"mark\.soak|^from in_soak import .*\bfirst\b", re.MULTILINE)
+    others = (file for file in ROOT.glob("tests/**/test_*.py") if file.name != Path(__file__).name)
+    files = [file.relative_to(ROOT) for file in others if for_the_soak.search(file.read_text())]
+    counts = {str(file): sum(file.is_relative_to(path) for part in parts for path in part.tests) for file in files}
+    assert {file: count for file, count in counts.items() if count != 1} == {}, f"correct {soak.PARTS}"
+
+
+def test_unknown_part_of_the_soak_is_refused_with_the_names_of_all_parts() -> None:
+    words = (sys.executable, "-m", "runner", "--soak", "simulation", "fenzing")
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "the soak has no part fenzing; its parts are: simulation, " in done.stderr
+
+
+def test_no_test_checks_a_promise_with_a_plain_assertion() -> None:
+    plain = re.compile(r"assert .*(both_active\(|active_on_two_nodes|\blost\()")
+    folders = ("lab", "lab/quorum", "packaging", "resource_host", "helpers/real_nodes")  # the tests with real programs
+    files = (path for folder in folders for path in (ROOT / "tests" / folder).glob("*.py"))
+    found = [
+        f"{path.name}: {line.strip()}" for path in files for line in path.read_text().splitlines() if plain.search(line)
+    ]
+    assert found == [], "use the checkers of tests/helpers/promises.py"
