@@ -7,7 +7,7 @@ groups about which the coordinator may have to decide again. The records that de
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Known
@@ -467,6 +467,14 @@ class ClusterView:
             return set()
         names = {self.groups[group].record.name.casefold() for group in groups if group in self.groups}
         return {reader for reader, source in self.readers.items() if source in names}
+
+    def followers_of(self, groups: Collection[str]) -> set[str]:
+        """Return the groups that may have to move because one of these groups has moved."""
+        specs = (self.groups[group].record for group in groups if group in self.groups)
+        classes = {name.casefold() for spec in specs for name in spec.affinity_class_names}
+        bound = (known.record for known in self.groups.values() if known.record.affinity_enforced) if classes else ()
+        companions = {spec.id for spec in bound if not classes.isdisjoint(map(str.casefold, spec.affinity_class_names))}
+        return companions | self.readers_of(groups)
 
     def find(self, table: dict[str, Known[N]], name: str) -> N | None:
         """Return the object in `table` whose name is `name`, without regard to case (I-13)."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import random
 
 import pytest
@@ -9,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from in_memory.drawn_worlds import (
     NOW,
+    DrawnGroup,
     Event,
     World,
     bytes_of,
@@ -25,7 +27,7 @@ from in_memory.small_views import Cluster
 from quorate.core.cluster_view import ClusterView
 from quorate.core.forecast.losses import loss_of
 from quorate.core.forecast.no_failover_target import find_groups_without_target
-from quorate.core.forecast.simulate import Prediction, predict
+from quorate.core.forecast.simulate import Prediction, predict, usual_course
 from quorate.core.forecast.simulate_owner import simulate_assignment
 from quorate.model import keys
 from quorate.model.base import Value, encode
@@ -268,6 +270,21 @@ def test_forecast_of_a_node_loss_includes_the_groups_that_are_preempted() -> Non
         ("high", "move", 1, 2), ("low", "hold", 2, 2), ("small", "move", 2, 3),
     }  # fmt: skip
     assert [one.group for one in found.prediction.unserved] == ["low"]
+
+
+def test_group_with_enforced_affinity_follows_a_companion_that_fails_back() -> None:
+    """The coordinator looked only at the group that had moved. A property found this."""
+    alone = DrawnGroup((), frozenset(), 0, 2000, 0, False, False, False, False, "node", False, True, "lease")
+    bound = dataclasses.replace(alone, together=True, enforced=True)
+    returning = dataclasses.replace(alone, together=True, preferred=(1,), failback=1)
+    cluster = settled(World(2, 2, ("", ""), 0, 0, (alone, bound, returning), "lost", 1, 0))
+    moved = [(known.record.cause, known.record.owner) for known in cluster.view.assignments.values()]
+    assert moved[1:] == [("followed", 1), ("failback", 1)]
+
+
+@given(worlds())
+def test_forecast_of_a_settled_cluster_has_no_step_that_the_coordinator_has_missed(world: World) -> None:
+    assert usual_course(settled(world).view, NOW).steps == frozenset()
 
 
 @given(worlds())

@@ -179,7 +179,7 @@ class _Run:
             self._write(change for decision in batch.decisions for change in self._written(decision))
             self._carry_out_assignments({decision.assignment.group for decision in batch.decisions})
             due = set(batch.postponed) | view.touched | {group for group, waits in self.waits.items() if waits}
-            due |= view.readers_of(due)
+            due |= view.followers_of(due)
             view.touched.clear()
         if leases_end:
             self._stop_nodes(sorted(view.authority.up()), "ended")
