@@ -17,7 +17,7 @@ from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
 from quorate.api.sign_in import MAX_LINKS
 from quorate.control.cluster.users import revoke_user
-from quorate.control.execution.caller_types import context_for
+from quorate.control.execution.caller_context import context_for
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.files import key_names
 from quorate.model import keys

@@ -19,7 +19,7 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
-from quorate.api.wrong_passwords import FORGET_S, FREE_ATTEMPTS, LONGEST_DELAY_S, WrongPasswords
+from quorate.api.sign_in import FORGET_S, FREE_ATTEMPTS, LONGEST_DELAY_S, WrongPasswords
 from quorate.control.backup.backup import take_backup
 from quorate.control.cluster import sessions
 from quorate.control.cluster.sessions import MAX_SESSIONS

@@ -20,8 +20,7 @@ from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaFact
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.resources import UnknownType, find_type
-from quorate.resources.ocf.notices import Copies, copy_variables
-from quorate.resources.ocf.replica import OcfReplica
+from quorate.resources.ocf.replica import Copies, OcfReplica, copy_variables
 from quorate.sdk.memory import MemoryContext, MemoryValues, World
 from quorate.sdk.replicated_type import Promotion, Replica
 from quorate.wire.host_channel import RequestToCluster

@@ -44,7 +44,7 @@ from quorate.api.stream import change_stream, event_stream
 from quorate.api.text_views import accepted_width, check_length, text_of
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, require_role
-from quorate.control.execution.caller_types import context_for
+from quorate.control.execution.caller_context import context_for
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, PreviewOnly, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, require

@@ -15,7 +15,7 @@ from quorate.model.base import replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import CORE_GROUP
 from quorate.node.service.replication import Replication
-from quorate.node.setup.first_address import core_group_records
+from quorate.node.setup.create import core_group_records
 
 
 @pytest.fixture

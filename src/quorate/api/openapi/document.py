@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import ast
 import functools
-from collections.abc import Iterable, Iterator
+import inspect
+import itertools
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
 from quorate.api.call import NoInput
-from quorate.api.openapi.field_descriptions import field_descriptions, plain
 from quorate.api.openapi.texts import ABOUT, ANSWERS, EXAMPLES, TAGS, tag_of
 from quorate.api.query_parameters import QUERY_PARAMETERS
 from quorate.api.routes import EVENT_PARAMETERS, EVENTS_PATH, ROUTES, Route
@@ -23,6 +27,8 @@ from quorate.schema.problems import ProblemDocument
 Json = dict[str, Any]
 
 _REFERENCES: Final = "#/components/schemas/"
+_FOR_DEVELOPERS: Final = re.compile(r"\s*\((?:behaviours|design|decision)[^)]*\)|\s*(?:See behaviours|Raises? )[^.]*\.")
+"""References to documents about the inside of Quorate, and sentences about exceptions."""
 
 
 @functools.cache
@@ -193,3 +199,32 @@ def _with_named_value(schemas: Json) -> Json:
 
     found: Json = named(schemas)
     return found | {"PropertyValue": value | {"description": "The value of a property. null means the default."}}
+
+
+def plain(text: str | None) -> str:
+    """Return a docstring as one paragraph, without what only developers of Quorate need."""
+    return _FOR_DEVELOPERS.sub("", " ".join((text or "").split())).strip()
+
+
+def field_descriptions(kind: type[Value]) -> Mapping[str, str]:
+    """Return the text below each field of a type that has one.
+
+    Python does not keep this text, so it is read from the source file.
+    """
+    return _classes(inspect.getfile(kind)).get(kind.__name__, {})
+
+
+@functools.cache
+def _classes(path: str) -> Mapping[str, Mapping[str, str]]:
+    tree = ast.parse(Path(path).read_text())
+    return {part.name: _texts(part) for part in tree.body if isinstance(part, ast.ClassDef)}
+
+
+def _texts(found: ast.ClassDef) -> Mapping[str, str]:
+    return {
+        part.target.id: plain(following.value.value)
+        for part, following in itertools.pairwise(found.body)
+        if isinstance(part, ast.AnnAssign) and isinstance(part.target, ast.Name)
+        if isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)
+        if isinstance(following.value.value, str)
+    }

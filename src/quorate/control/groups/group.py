@@ -13,7 +13,6 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of
 from quorate.control.execution.lookup import find_group, find_nodes, guard_group, guard_intent, require
 from quorate.control.execution.names import name_keys, name_problems, name_taken
-from quorate.control.groups.accept_loss import accepted_loss
 from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
@@ -25,7 +24,8 @@ from quorate.control.groups.requirements import (
 )
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.failover.replica_answers import replica_answers
+from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose, objection
 from quorate.core.placement.filters import BY_RULE, demands, rule_against
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
@@ -36,6 +36,7 @@ from quorate.model.common_properties import GROUP, fields_of, read_common
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted
 from quorate.model.records import Guard, Put, guard
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.replication import AcceptedLoss
 from quorate.model.resources.workload import GroupSpec, Move, Reason, wants_online
 from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName, PropertyChange
@@ -195,7 +196,7 @@ def group_online(
     for resource in view.resources_of.get(spec.id, {}).values():
         problems += online_problems(view, resource, change_context.types)
     problems += [] if ignore_locked else group_locked_problems(view, spec.id)
-    loss = accepted_loss(view, spec, change_context, problems) if accept_loss else view.intent(spec.id).accepted_loss
+    loss = _accepted_loss(view, spec, change_context, problems) if accept_loss else view.intent(spec.id).accepted_loss
     if has_errors(problems):
         raise Refused(problems)
     intent = view.intent(spec.id)
@@ -300,3 +301,25 @@ def rename_group(view: ClusterView, name: str, request: NewName, change_context:
         ChangeResult(id=spec.id, name=request.name),
     )
     return audited(change, change_context, "rename", "group", f"it was {spec.name}")
+
+
+def _accepted_loss(
+    view: ClusterView, spec: GroupSpec, change_context: ChangeContext, problems: list[Problem]
+) -> AcceptedLoss | None:
+    """Return a person's decision that a group goes on without its missing replicas (decision 0202).
+
+    The decision holds for the present assignment only. If the group later waits for replicas again, somebody must
+    decide again. If the decision is not possible, add the reasons to `problems`.
+    """
+    known = view.assignments.get(spec.id)
+    choosing = known is not None and known.record.phase == "choose"
+    found = replica_answers(view, known.record) if known is not None and choosing else None
+    if known is None or found is None or not found.missing:
+        problems.append(error("no_loss_to_accept", where="group", group=spec.name))
+        return None
+    if not found.positions:
+        problems.append(error("no_replica_answered", where="group", group=spec.name))
+    for needed in missing_proofs_for_loss(view, spec.id):
+        node = node_name(view, needed.node)
+        problems.append(error("former_primary_may_run", where="group", group=spec.name, node=node))
+    return AcceptedLoss(number=known.record.number, author=change_context.author, reason=change_context.reason)

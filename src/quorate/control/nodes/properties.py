@@ -12,12 +12,14 @@ from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.lookup import find_node
-from quorate.control.nodes.fault_domains import place_node
+from quorate.control.execution.names import name_problems
 from quorate.core.cluster_view import ClusterView
+from quorate.core.fault_domains import containing, fault_domains
 from quorate.core.quorum.votes import further_losses, majority_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import NODE, fields_of, read_common
+from quorate.model.fault_domains import KINDS
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
@@ -39,7 +41,7 @@ def change_node(
         problems.append(error("no_property_given", where="properties"))
     changed = replace(node, **fields_of(NODE, values)) if node is not None and not has_errors(problems) else None
     if changed is not None and values.keys() & {"site", "fault_domain"}:
-        changed = place_node(view, changed, site_given="site" in values, problems=problems)
+        changed = _place_node(view, changed, site_given="site" in values, problems=problems)
     if node is None or changed is None or has_errors(problems):
         raise Refused(problems)
     done = ChangeResult(id=str(node.node), name=node.name)
@@ -81,3 +83,33 @@ def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     if least == 0 and further_losses(settled, up) > 0:
         return [warning("no_spare_vote", where=where, node=node.name)]
     return []
+
+
+def _place_node(view: ClusterView, wanted: NodeSpec, *, site_given: bool, problems: list[Problem]) -> NodeSpec:
+    """Return the specification of a node with all fault domains that contain it.
+
+    If only a rack or a chassis is given, the node gets the fault domains that contain it, too. Adds a problem if one of
+    the fault domains is in another place, because each stays in one place (decision 0187).
+    """
+    domains = fault_domains(view, without=wanted.node)
+    inner = wanted.fault_domain
+    known_path = containing(domains, inner[0]) if inner else ()
+    outer, site = known_path[:-1], wanted.site
+    if known_path and not site_given:
+        site = next((one.name for one in outer if one.kind == "site"), "")
+    inner = (*(one.name for one in outer if one.kind != "site"), *inner)
+    where = "properties.fault_domain"
+    if len(inner) >= len(KINDS):
+        problems.append(error("fault_domains_too_deep", where=where, names=", ".join(inner)))
+        return wanted
+    path, parent = list[str](), ""
+    for kind, name in zip(KINDS, (site, *inner), strict=False):
+        known = domains.get(name.casefold())
+        if name and known is None:
+            problems += name_problems(name, "properties.site" if kind == "site" else where, host=True)
+        elif known is not None and (known.kind != kind or known.parent.casefold() != parent.casefold()):
+            place = f"in {known.parent}" if known.parent else f"a {known.kind} that is in no other fault domain"
+            problems.append(error("fault_domain_elsewhere", where=where, name=known.name, place=place, to=parent))
+        parent = known.name if known is not None else name
+        path.append(parent)
+    return replace(wanted, site=path[0], fault_domain=tuple(path[1:]))

@@ -10,7 +10,7 @@ that would also come without the change have `anyway` set.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
@@ -19,8 +19,9 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
+from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
-from quorate.core.forecast.simulate_replicas import simulate_answers
+from quorate.core.placement.replicas import has_replica
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.model import keys
@@ -260,7 +261,7 @@ class _Run:
         if decision.new_primary is not None:
             yield keys.REPLICATION + decision.new_primary.resource, decision.new_primary.record
         if made.phase == "choose":
-            yield from simulate_answers(self.view, made)
+            yield from _replica_answers(self.view, made)
 
     def _add_decision_step(self, decision: Decision) -> None:
         made = decision.assignment
@@ -317,3 +318,26 @@ class _Run:
         made = [Change(key, encode(value), revision) for key, value in records]
         if made:
             self.view.apply(Position(self.view.position.generation, revision), made)
+
+
+def _replica_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
+    """Yield the key and the report of each replica that answers under `now`, an assignment of the phase *choose*.
+
+    Every complete replica on a node that is up answers at once. The replicas on which the primary relies have all
+    changes (decision 0202).
+    """
+    spec = replicated_resource(view, now.group)
+    known = view.replication.get(spec.id) if spec is not None else None
+    if spec is None or known is None:
+        return
+    record = known.record
+    intact = {
+        node: fact
+        for node, fact in present_facts(view, spec.id).items()
+        if fact.is_intact(record.data) and has_replica(view, spec, node)
+    }
+    newest = max((fact.highest for node, fact in intact.items() if record.relies_on(node)), default=())
+    for node, fact in sorted(intact.items()):
+        position = newest if record.relies_on(node) else fact.highest
+        answer = replace(fact, number=now.number, position=position, highest=position, is_exact=True)
+        yield keys.fact_replica(node, spec.id), answer

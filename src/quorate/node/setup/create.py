@@ -17,19 +17,26 @@ from typing import Final
 
 from quorate.adapters import pki
 from quorate.adapters.profiles import Profile, save_profile
+from quorate.control.cluster.core_group import change_address
+from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import utc_text
 from quorate.core.authority.timings import PROFILES
-from quorate.model.base import LocalValue, replace
+from quorate.core.cluster_view import ClusterView
+from quorate.model import keys
+from quorate.model.base import LocalValue, encode, replace
+from quorate.model.common_properties.cluster import ADDRESS
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
+from quorate.model.records import Put
+from quorate.model.resources.properties import check_value
 from quorate.model.users import MAX_DAYS, UserCertificate
 from quorate.model.versions import RELEASE
 from quorate.node.config.identity import Identity, Replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import make_credentials, node_files
 from quorate.node.keys.key_files import first_keys, make_keys
-from quorate.node.setup.first_address import core_group_records
+from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.setup.install import NodeInstallation, address_problems, chosen_ports, found, machine_problems
 from quorate.node.setup.progress import ProgressReports, Report
 
@@ -41,6 +48,7 @@ FABRIC_SPACE: Final = ipaddress.IPv4Network("100.64.0.0/10")
 
 Networks of a site do not use it.
 """
+AUTHOR: Final = "cluster create"
 
 
 class SetupOptions(LocalValue):
@@ -250,3 +258,28 @@ def _fabric_prefix(
     if chosen.num_addresses < 8:
         problems.append(error("fabric_too_small", where="fabric_prefix", prefix=chosen))
     return str(chosen), problems
+
+
+def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
+    """Return the records of a core group with this address, by their keys in the database. Raises Refused.
+
+    The database does not exist yet. So the records are kept in the file replica.json, and the service writes them when
+    it forms the cluster for the first time.
+    """
+    if problems := check_value(ADDRESS, address, "address"):
+        raise Refused(problems)
+    view = ClusterView().copy_with_writes(
+        [(keys.SPEC_CLUSTER, encode(cluster)), (f"{keys.SPEC_NODE}{node.node}", encode(node))]
+    )
+    now_s = dt.datetime.now(dt.UTC).timestamp()
+    change_context = ChangeContext(
+        author=AUTHOR,
+        reason="",
+        at=utc_text(now_s),
+        at_s=now_s,
+        id=str(uuid.uuid4()),
+        audit_id="",
+        types=InstalledTypes(),
+    )
+    change = change_address(view, address, change_context)
+    return {write.key: write.value for write in change.writes if isinstance(write, Put)}

@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from typing import Final
 from xml.etree import ElementTree as ET
 
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import Damaged, LocalValue, Value, decode, encode, replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
@@ -36,7 +36,6 @@ from quorate.resources.ocf.agent import (
     require,
 )
 from quorate.resources.ocf.metadata import AgentUnusable
-from quorate.resources.ocf.notices import Copies, copy_variables, read_copies
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError
@@ -57,6 +56,8 @@ FOLLOW_LIMIT_S: Final = 60.0
 """How long a new replica waits in one attempt until it follows the primary."""
 INFINITY: Final = 1_000_000
 """The promotion score that agents write as INFINITY."""
+EMPTY_LIST: Final = " "
+"""What Pacemaker passes for an empty list. Agents compare it with this text."""
 
 
 class Followed(Value, frozen=True, kw_only=True):
@@ -287,7 +288,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         """Return where the copies of the service run."""
         end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), LIMIT_MS)
         try:
-            return read_copies(end.output, self.context.name)
+            return _read_copies(end.output, self.context.name)
         except ET.ParseError:
             raise ResourceFailed(f"the cluster does not say where the copies run: {end.text}") from None
 
@@ -343,3 +344,46 @@ def _make_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
     )
     own = {"manifest": manifest, "provider": single.provider, "agent": single.agent, "metadata": single.metadata}
     return type("OcfReplica", (OcfReplica,), own)
+
+
+class Copies(LocalValue, kw_only=True):
+    """The nodes on which a service runs."""
+
+    primary: str = ""
+    """The name of the node with the primary. Empty if there is none."""
+    standbys: tuple[str, ...] = ()
+    """The names of the nodes whose replicas have all data and follow the primary."""
+
+
+def _read_copies(status: str, resource: str) -> Copies:
+    """Return where the copies of a resource run, from the answer of `crm_mon`. Raises ET.ParseError."""
+    places: dict[str, list[str]] = {}
+    for element in ET.fromstring(status).iter("resource"):  # noqa: S314 - the service of this node has written it
+        if element.get("id") == resource:
+            nodes = [node.get("name", "") for node in element.iter("node")]
+            places.setdefault(element.get("role", ""), []).extend(nodes)
+    return Copies(primary="".join(places.get("Promoted", ())[:1]), standbys=tuple(places.get("Unpromoted", ())))
+
+
+def copy_variables(copies: Copies, resource: str, *, notify: bool) -> Mapping[str, str]:
+    """Return the variables of a call, without their beginning `OCF_RESKEY_`.
+
+    Pacemaker passes the places of all copies to each call of an agent. It also calls the action `notify` before and
+    after each action on any copy. Agents that only let their replicas follow the primary need one of these notices.
+    With `notify`, the variables tell the agent that a replica has just become the primary.
+    """
+    primaries = (copies.primary,) if copies.primary else ()
+    nodes: dict[str, tuple[str, ...]] = {
+        "active": (*primaries, *copies.standbys),
+        "master": primaries,
+        "slave": copies.standbys,
+        "promote": primaries if notify else (),
+        **dict.fromkeys(("start", "stop", "demote"), ()),
+    }
+    variables = {"CRM_meta_notify": "true"}
+    if notify:
+        variables |= {"CRM_meta_notify_type": "post", "CRM_meta_notify_operation": "promote"}
+    for role, names in nodes.items():
+        variables[f"CRM_meta_notify_{role}_uname"] = " ".join(names) or EMPTY_LIST
+        variables[f"CRM_meta_notify_{role}_resource"] = " ".join(resource for _ in names) or EMPTY_LIST
+    return variables

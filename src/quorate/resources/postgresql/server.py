@@ -9,18 +9,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import pwd
+import re
+import socket
+import struct
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, local_connection
-from quorate.resources.postgresql.main_process import accepts_clients
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
-from quorate.resources.postgresql.start_messages import reason_in
 from quorate.resources.postgresql.statements import IS_PAUSED
 from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files_of_administrator, server_values
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
@@ -83,6 +85,12 @@ START_MESSAGES: Final = f"{SOCKET_FOLDER}/start.log"
 
 TELLS_TIMELINE: Final = "replication=database"
 """The kind of session that can tell the timeline of a standby."""
+SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
+"""The question of a client if the server can encrypt. A new process answers it before it reads anything from a disk."""
+_LAST_MESSAGE: Final = re.compile(r"\b(FATAL|PANIC): +(?!the database system is )")
+"""Matches a message with which a process ends, but not one that only refuses a client."""
+_WRONG_SETTING: Final = re.compile(r"\bLOG: .*(parameter|syntax error)")
+_ADDITION: Final = re.compile(r"\b(DETAIL|HINT): ")
 
 
 class Server:
@@ -178,7 +186,7 @@ class Server:
         """Return the reason that the ended server gave during its start, or where its messages are."""
         end = await self.run("/usr/bin/tail", "--lines", "100", str(self._folder / START_MESSAGES))
         await self.kill()
-        return reason_in(end.output) or "its messages are in the cluster log"
+        return _reason_in(end.output) or "its messages are in the cluster log"
 
     async def query(self, *statements: str, kind: str = "", limit_s: float = QUERY_LIMIT_S) -> list[Row]:
         """Execute statements, and return the rows of all of them. Raise QueryFailed.
@@ -294,3 +302,39 @@ class Server:
         if self._runs:
             self._runs = False
             self._on_end()
+
+
+async def accepts_clients(socket_path: str, user: str, limit_s: float) -> bool:
+    """Return True if a server of `user` answers a new client in time.
+
+    Only the main process is needed for that. So a server whose disk or whose sessions are busy answers, too. The user
+    can replace the socket by a link, so nothing is sent to a program of another user.
+    """
+    try:
+        async with asyncio.timeout(limit_s):
+            reader, writer = await asyncio.open_unix_connection(socket_path)
+            try:
+                peer = writer.get_extra_info("socket").getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+                if struct.unpack("iII", peer)[1] != pwd.getpwnam(user).pw_uid:
+                    return False
+                writer.write(SSL_REQUEST)
+                return bool(await reader.read(1))
+            finally:
+                writer.close()
+    except (OSError, TimeoutError, KeyError):
+        return False
+
+
+def _reason_in(messages: str) -> str:
+    """Return the message with which the server gave up, with its details. Return "" if there is none."""
+    lines = messages.splitlines()
+    ends = [number for number, line in enumerate(lines) if _LAST_MESSAGE.search(line)]
+    if not ends:
+        return ""
+    first = ends[-1]
+    if "contains errors" in lines[first]:  # earlier lines name the settings
+        first = next((number for number, line in enumerate(lines) if _WRONG_SETTING.search(line)), first)
+    last = first + 1
+    while last < len(lines) and (_ADDITION.search(lines[last]) or _WRONG_SETTING.search(lines[last])):
+        last += 1
+    return " ".join(" ".join(lines[first:last]).split())

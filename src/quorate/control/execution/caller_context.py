@@ -1,19 +1,22 @@
-"""Limit which resource types a caller can make this node load (decision 0223).
+"""Limit what a request can do for its caller: which resource types it can load, and until when it can write.
 
-To find the type `module:Class`, root imports the module. Only an administrator may cause that. The limit is in the
-catalogue that each request gets, so no handler or command can forget it.
+The limits are in the catalogue and the database that each request gets, so no handler or command can forget them.
 """
 
 from __future__ import annotations
 
 import functools
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import cast
 
 from quorate.control.execution.access import Caller, Role
-from quorate.control.execution.caller_store import CallerStore
 from quorate.control.execution.context import Context
+from quorate.control.execution.credentials import valid_credentials
+from quorate.control.execution.executor import read_store, wait_for_replica, with_damaged_revisions
 from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.model import keys
+from quorate.model.problems import Refused, error
+from quorate.model.records import Committed, Guard, Snapshot, WatchBatch, Write
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
@@ -36,7 +39,7 @@ class _LimitedContext:
         if caller.role < Role.ADMINISTRATOR:
             self.types: TypeCatalogue = _KnownTypes(context)
         if caller.credential:
-            self.store: Store = CallerStore(context, caller)
+            self.store: Store = _CallerStore(context, caller)
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._context, name)
@@ -44,6 +47,8 @@ class _LimitedContext:
 
 class _KnownTypes:
     """Finds only the types that root has installed, or that an administrator has given to a resource.
+
+    To find the type `module:Class`, root imports the module. Only an administrator may cause that (decision 0223).
 
     It reads each list at most once, because one request can contain thousands of names.
     """
@@ -90,3 +95,45 @@ class _KnownTypes:
     @functools.cached_property
     def _names(self) -> tuple[str, ...]:
         return self._context.types.names()
+
+
+class _CallerStore:
+    """The cluster database for one request. It writes only while the caller has access (decision 0224).
+
+    A request can be under way while its caller is revoked. So each of its transactions is guarded by the record of the
+    caller's credential.
+    """
+
+    def __init__(self, context: Context, caller: Caller) -> None:
+        self._context, self._caller = context, caller
+        self._unanswered: tuple[Guard, ...] = ()
+        """The guard of the last transaction, if that got no answer."""
+
+    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+        """See `Store.read`."""
+        return await self._context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
+
+    def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
+        """See `Store.watch`."""
+        return self._context.store.watch(prefix, after_revision=after_revision)
+
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+        """See `Store.commit`. Raises Refused if the replica shows that the caller has no access any more.
+
+        If the replica does not show that yet, the transaction fails like one that collides with another change.
+        """
+        # A transaction without an answer is sent again as it was: a refusal would deny that it may have been executed.
+        own = self._unanswered = self._unanswered or await self._access_guard()
+        committed = await self._context.store.commit((*guards, *own), writes, timeout_s=timeout_s)
+        self._unanswered = ()
+        return committed
+
+    async def _access_guard(self) -> tuple[Guard, ...]:
+        context, credential = self._context, self._caller.credential
+        found = valid_credentials(context.view, context.wall_time_s()).get(credential)
+        if found is None and self._caller.is_forwarded:  # the node that has forwarded it can have a newer replica
+            await wait_for_replica(context, (await read_store(context, (keys.SCHEMA,))).position.revision)
+            found = valid_credentials(context.view, context.wall_time_s()).get(credential)
+        if found is None:
+            raise Refused([error("access_ended", caller=self._caller.name)])
+        return with_damaged_revisions(context.view, (found,))
