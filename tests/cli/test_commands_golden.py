@@ -320,22 +320,13 @@ def test_dependency_commands_show_and_change_dependencies_of_resources(line: Com
     assert line.run("resource", "add-dependency", "site", "addr") == "site: now depends on addr\n"
 
 
-def test_dependency_graph_is_written_to_a_file_or_to_standard_output(line: CommandLine, tmp_path: Path) -> None:
+def test_dependencies_are_printed_as_a_graph_with_the_option_dot(line: CommandLine) -> None:
     make_web(line)
-    place = tmp_path / "web.svg"
-    assert line.run("group", "dependencies", "web", "--svg", str(place)) == f"picture written to {place}\n"
-    assert place.read_text().startswith("<svg ")
-    place.unlink()
-    place.symlink_to(tmp_path / "elsewhere")
-    line.run("group", "dependencies", "web", "--svg", str(place))
-    assert not (tmp_path / "elsewhere").exists(), "whoever owns the folder could have root write anywhere"
-    printed = line.run("resource", "dependencies", "site", "--svg", "-")
-    assert ">addr</text>" in printed
-    assert "dependencies of site in group web" in printed
-    told = line.run("group", "dependencies", "web", "--svg", str(tmp_path / "none/x.svg"), status=1)
-    assert "No such file or directory" in told
-    told = line.run("group", "dependencies", "nothing", "--svg", str(place), status=2)
-    assert "name_unknown" in told
+    printed = line.run("group", "dependencies", "web", "--dot")
+    assert printed.startswith("digraph ")
+    assert '"site" -> "addr"' in printed
+    assert "dependencies of site in group web" in line.run("resource", "dependencies", "site", "--dot")
+    assert "name_unknown" in line.run("group", "dependencies", "nothing", "--dot", status=2)
 
 
 def test_resource_copy_command_creates_an_offline_copy(line: CommandLine) -> None:

@@ -24,7 +24,7 @@ EMPTY_HAS_A_MEANING = {
 REFUSED_ELSEWHERE = {
     "count": "it is no number",
     **dict.fromkeys(("directory", "device", "witness", "share", "s3", "azure"), "the cluster refuses it"),
-    **dict.fromkeys(("checked", "path", "pass_phrase_file", "token_file", "svg"), "no such file"),
+    **dict.fromkeys(("checked", "path", "pass_phrase_file", "token_file"), "no such file"),
     "name": "no such name",
 }
 

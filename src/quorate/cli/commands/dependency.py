@@ -7,14 +7,13 @@ dependencies`.
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.session import Session, changes, print_problem, reads
-from quorate.cli.terminal import say, say_json
+from quorate.cli.terminal import say, write_file_text
 from quorate.output.page import Page, Section, Table
 
 if TYPE_CHECKING:
@@ -86,34 +85,32 @@ def can_depend(session: Session, name: str, provider: str) -> None:
     sys.exit(Exit.OK if found.possible else Exit.REFUSED)
 
 
-SVG = click.option(
-    "--svg",
-    "svg",
-    type=click.Path(dir_okay=False, allow_dash=True),
-    metavar="FILE",
-    help="Write a picture of the dependencies to this SVG file, instead of printing them. `-`: standard output.",
+DOT = click.option(
+    "--dot",
+    is_flag=True,
+    help="Print a graph in the language DOT. The program `dot` of Graphviz makes a picture of it.",
 )
 
 
 @click.command()
 @click.argument("name", metavar="RESOURCE")
-@SVG
+@DOT
 @reads
-def dependencies(session: Session, name: str, svg: str | None) -> None:
+def dependencies(session: Session, name: str, dot: bool) -> None:
     r"""Show what a resource depends on, and what depends on it.
 
-    The text shows only direct dependencies. The picture (--svg) shows all connected resources.
+    The text shows only direct dependencies. The graph (--dot) shows all connected resources.
 
     \b
     Example:
-      quorate resource dependencies site --svg site.svg
+      quorate resource dependencies site --dot | dot -Tsvg > site.svg
     """
     from quorate.schema.dependencies import DependencyView, GroupDependencies
 
     found = session.fetch(DependencyView, "resources", name, "dependencies")
-    if svg is not None:
+    if dot:
         whole = session.fetch(GroupDependencies, "groups", found.group, "dependencies")
-        _write_drawing(session, whole, svg, found.resource)
+        _print_graph(whole, found.resource)
     else:
         session.show(found, dependency_page)
 
@@ -143,45 +140,28 @@ def impact(session: Session, name: str) -> None:
 
 @click.command("dependencies")
 @click.argument("name", metavar="GROUP")
-@SVG
+@DOT
 @reads
-def group_report(session: Session, name: str, svg: str | None) -> None:
+def group_report(session: Session, name: str, dot: bool) -> None:
     r"""Show the dependencies between the resources of a group.
 
     \b
     Example:
-      quorate group dependencies web --svg web.svg
+      quorate group dependencies web --dot | dot -Tsvg > web.svg
     """
     from quorate.schema.dependencies import GroupDependencies
 
     found = session.fetch(GroupDependencies, "groups", name, "dependencies")
-    if svg is not None:
-        _write_drawing(session, found, svg)
+    if dot:
+        _print_graph(found)
     else:
         session.show(found, report_page)
 
 
-def _write_drawing(session: Session, found: GroupDependencies, file_path: str, about: str = "") -> None:
-    """Write the picture of the dependencies to a file. If this fails, end the command with the reason."""
-    from quorate.files.paths import locate_file, write_file
-    from quorate.model.problems import error
-    from quorate.output.dependency_graph import draw_dependencies
+def _print_graph(found: GroupDependencies, about: str = "") -> None:
+    from quorate.output.dependency_graph import dependency_graph
 
-    drawing = draw_dependencies(found, about)
-    if file_path == "-":
-        for line in drawing.splitlines():
-            say(line)
-        return
-    try:
-        with locate_file(str(Path(file_path).absolute()), follow=False) as target:
-            write_file(target.folder, target.name, drawing.encode(), mode=0o666)
-    except OSError as problem:
-        why = problem.strerror or problem
-        session.fail([error("picture_not_written", file=file_path, problem=why)], Exit.FAILED)
-    if session.as_json:
-        say_json({"file": file_path})
-    else:
-        say(f"picture written to {file_path}")
+    write_file_text(dependency_graph(found, about))
 
 
 def dependency_page(found: DependencyView) -> Page:

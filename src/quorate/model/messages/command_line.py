@@ -109,11 +109,6 @@ PROBLEMS: Final[Messages] = {
         cause="The value has two parts, with an equals sign between them. The first part cannot be empty.",
         remedy="write {form}",
     ),
-    "picture_not_written": Message(
-        "picture {file} cannot be written: {problem}",
-        cause="The folder does not exist, or you cannot write to it, or the disk is full.",
-        remedy="write the picture to another folder",
-    ),
     "records_unreadable": Message(
         "{records} of the {source} cannot be read",
         cause="Records of the cluster database are damaged, or were written by a newer release. The command shows only "
