@@ -18,10 +18,10 @@ import msgspec
 
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.resource_type import Manifest, Timeouts
+from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.program_limits import limit_properties
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, limit_properties, number_property
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
@@ -42,7 +42,6 @@ MANIFEST: Final = Manifest(
     description="A container that Podman runs. The resource is online while the container runs.",
     handle_kinds=("process",),
     separate_monitor=False,
-    timeouts=Timeouts(looks_alive_poll_interval_ms=5_000, is_alive_poll_interval_ms=60_000),
     properties=(
         PropertyDefinition(
             name="image",
@@ -68,20 +67,8 @@ MANIFEST: Final = Manifest(
             default="",
             words="command with its arguments, quoted as in a shell; empty: the command of the image",
         ),
-        PropertyDefinition(
-            name="environment",
-            kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
-            default=[],
-            words="environment variables, each NAME=value",
-        ),
-        PropertyDefinition(
-            name="secret_environment",
-            kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
-            secret=True,
-            words="environment variables whose values are never shown, each NAME=value",
-        ),
+        ENVIRONMENT,
+        SECRET_ENVIRONMENT,
         PropertyDefinition(
             name="volumes",
             kind=PropertyKind.STRINGS,
@@ -109,14 +96,12 @@ MANIFEST: Final = Manifest(
             default="",
             words="more options for `podman run`, quoted as in a shell",
         ),
-        PropertyDefinition(
-            name="stop_grace_s",
-            kind=PropertyKind.INTEGER,
+        number_property(
+            "stop_grace_s",
+            "longest time for a normal stop; after it, the container is killed",
             unit="s",
             default=10,
-            minimum=0,
             maximum=3600,
-            words="longest time for a normal stop; after it, the container is killed",
         ),
         *limit_properties("container"),
     ),

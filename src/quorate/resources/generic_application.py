@@ -21,7 +21,13 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
-from quorate.resources.program_limits import limit_properties
+from quorate.resources.shared_properties import (
+    ENVIRONMENT,
+    SECRET_ENVIRONMENT,
+    limit_properties,
+    ms_property,
+    number_property,
+)
 from quorate.resources.stray_process import find_stray
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import first_of
@@ -60,20 +66,8 @@ MANIFEST: Final = Manifest(
             default="/",
             words="folder in which the program starts",
         ),
-        PropertyDefinition(
-            name="environment",
-            kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
-            default=[],
-            words="additional environment variables, each NAME=value",
-        ),
-        PropertyDefinition(
-            name="secret_environment",
-            kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
-            secret=True,
-            words="additional environment variables whose values are never shown, each NAME=value",
-        ),
+        ENVIRONMENT,
+        SECRET_ENVIRONMENT,
         PropertyDefinition(
             name="user",
             kind=PropertyKind.STRING,
@@ -88,23 +82,11 @@ MANIFEST: Final = Manifest(
             choices=("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2"),
             words="signal that asks the program, and all processes that it started, to stop",
         ),
-        PropertyDefinition(
-            name="stop_grace_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
+        ms_property("stop_grace_ms", "longest time for a normal stop; after it, the program is killed", default=10_000),
+        ms_property(
+            "finish_limit_ms",
+            "longest time for the last work of a program that has asked the cluster to announce its stop",
             default=10_000,
-            minimum=0,
-            maximum=3_600_000,
-            words="longest time for a normal stop; after it, the program is killed",
-        ),
-        PropertyDefinition(
-            name="finish_limit_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
-            default=10_000,
-            minimum=0,
-            maximum=3_600_000,
-            words="longest time for the last work of a program that has asked the cluster to announce its stop",
         ),
         PropertyDefinition(
             name="wait_for_ready",
@@ -120,14 +102,13 @@ MANIFEST: Final = Manifest(
             default="",
             words="file for the output of the program; empty: the cluster log",
         ),
-        PropertyDefinition(
-            name="log_limit_bytes",
-            kind=PropertyKind.INTEGER,
+        number_property(
+            "log_limit_bytes",
+            "largest size of the log file and its predecessor together",
             unit="bytes",
             default=10_000_000,
             minimum=10_000,
             maximum=1_000_000_000_000,
-            words="largest size of the log file and its predecessor together",
         ),
         PropertyDefinition(
             name="pid_file",
@@ -145,14 +126,12 @@ MANIFEST: Final = Manifest(
             choices=("first_process", "last_process"),
             words="last_process if the program puts itself into the background",
         ),
-        PropertyDefinition(
-            name="open_files",
-            kind=PropertyKind.INTEGER,
+        number_property(
+            "open_files",
+            "how many files each process may have open; 0: the limit of the cluster service",
             unit="files",
             default=0,
-            minimum=0,
             maximum=1_048_576,
-            words="how many files each process may have open; 0: the limit of the cluster service",
         ),
         *limit_properties("program"),
     ),

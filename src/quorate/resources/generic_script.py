@@ -20,6 +20,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.shared_properties import ENVIRONMENT, ms_property
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -29,14 +30,11 @@ _NOT_CONFIGURED: Final = 6
 
 
 def _limit(action: str, default_ms: int) -> PropertyDefinition:
-    return PropertyDefinition(
-        name=f"{action}_limit_ms",
-        kind=PropertyKind.INTEGER,
-        unit="ms",
+    return ms_property(
+        f"{action}_limit_ms",
+        f"longest time for a call with `{action}`; after it, the script is killed, and the call has failed",
         default=default_ms,
         minimum=100,
-        maximum=3_600_000,
-        words=f"longest time for a call with `{action}`; after it, the script is killed, and the call has failed",
     )
 
 
@@ -64,13 +62,7 @@ MANIFEST: Final = Manifest(
             example="user=www-data; a script that needs all rights has user=root",
             words="user that runs the script",
         ),
-        PropertyDefinition(
-            name="environment",
-            kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
-            default=[],
-            words="additional environment variables, each NAME=value",
-        ),
+        ENVIRONMENT,
         _limit("start", 60_000),
         _limit("stop", 60_000),
         _limit("status", 10_000),

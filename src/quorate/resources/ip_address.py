@@ -18,7 +18,8 @@ import msgspec
 
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
+from quorate.model.resources.resource_type import Manifest, ResourceClass
+from quorate.resources.shared_properties import ms_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, NoInterface, ServiceAddress
@@ -43,7 +44,6 @@ MANIFEST: Final = Manifest(
     handle_kinds=("address",),
     separate_monitor=False,
     can_adopt=True,
-    timeouts=Timeouts(looks_alive_poll_interval_ms=5_000, is_alive_poll_interval_ms=60_000),
     properties=(
         PropertyDefinition(
             name="address",
@@ -80,32 +80,23 @@ MANIFEST: Final = Manifest(
             words="name of a network interface, or a network as address/n; empty: the interface with an address in "
             "the subnet",
         ),
-        PropertyDefinition(
-            name="interface_wait_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
+        ms_property(
+            "interface_wait_ms",
+            "how long the resource stays online if its network interface loses its link or its addresses",
             default=SHORT_FAULT_MS,
-            minimum=0,
             maximum=60_000,
-            words="how long the resource stays online if its network interface loses its link or its addresses",
         ),
-        PropertyDefinition(
-            name="probe_limit_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
+        ms_property(
+            "probe_limit_ms",
+            "how long to check if the address is already in use; 0: no check",
             default=100,
-            minimum=0,
             maximum=10_000,
-            words="how long to check if the address is already in use; 0: no check",
         ),
-        PropertyDefinition(
-            name="probe_fresh_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
+        ms_property(
+            "probe_fresh_ms",
+            "how long the result of an early check is valid, if no machine answered",
             default=5_000,
-            minimum=0,
             maximum=60_000,
-            words="how long the result of an early check is valid, if no machine answered",
         ),
     ),
 )

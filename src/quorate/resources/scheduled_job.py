@@ -26,6 +26,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.job_schedule import NextRun, closed_until_s, next_run, read_zone, schedule_problem
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
+from quorate.resources.shared_properties import ENVIRONMENT, ms_property, number_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
@@ -77,15 +78,13 @@ MANIFEST: Final = Manifest(
             words="what happens after a run was interrupted, because its node failed or the resource was stopped: "
             "skip if a run must never begin twice, repeat if it must be completed",
         ),
-        PropertyDefinition(
-            name="late_limit_s",
-            kind=PropertyKind.INTEGER,
+        number_property(
+            "late_limit_s",
+            "how late a run may begin if no node could begin it in time; of several missed runs, only the last "
+            "one counts",
             unit="s",
             default=3600,
-            minimum=0,
             maximum=31_536_000,
-            words="how late a run may begin if no node could begin it in time; of several missed runs, only the last "
-            "one counts",
         ),
         PropertyDefinition(
             name="time_zone",
@@ -93,30 +92,15 @@ MANIFEST: Final = Manifest(
             default="",
             words="time zone of the schedule, such as Europe/Berlin; empty: time zone of the node",
         ),
-        PropertyDefinition(
-            name="environment",
-            kind=PropertyKind.STRINGS,
-            form=PropertyForm.ENVIRONMENT,
-            default=[],
-            words="additional environment variables, each NAME=value",
-        ),
-        PropertyDefinition(
-            name="finish_limit_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
+        ENVIRONMENT,
+        ms_property(
+            "finish_limit_ms",
+            "how long a run may go on when the resource stops; then the program is asked to stop",
             default=60_000,
-            minimum=0,
             maximum=86_400_000,
-            words="how long a run may go on when the resource stops; then the program is asked to stop",
         ),
-        PropertyDefinition(
-            name="stop_grace_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
-            default=10_000,
-            minimum=0,
-            maximum=3_600_000,
-            words="time for the program to stop after it was asked; then it is killed",
+        ms_property(
+            "stop_grace_ms", "time for the program to stop after it was asked; then it is killed", default=10_000
         ),
     ),
 )

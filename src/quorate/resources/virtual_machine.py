@@ -21,8 +21,9 @@ import msgspec
 
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.resource_type import Manifest, Timeouts
+from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.shared_properties import number_property
 from quorate.resources.single_calls import call_alone
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
@@ -44,7 +45,6 @@ MANIFEST: Final = Manifest(
     separate_monitor=False,
     can_adopt=True,
     stop_failure_endangers_data=True,
-    timeouts=Timeouts(looks_alive_poll_interval_ms=5_000, is_alive_poll_interval_ms=60_000),
     properties=(
         PropertyDefinition(
             name="domain",
@@ -78,14 +78,12 @@ MANIFEST: Final = Manifest(
             default="",
             words="more options for `virsh migrate`, quoted as in a shell",
         ),
-        PropertyDefinition(
-            name="stop_grace_s",
-            kind=PropertyKind.INTEGER,
+        number_property(
+            "stop_grace_s",
+            "longest time to shut down; after it, the virtual machine is switched off",
             unit="s",
             default=120,
-            minimum=0,
             maximum=3600,
-            words="longest time to shut down; after it, the virtual machine is switched off",
         ),
     ),
 )

@@ -34,6 +34,7 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
 from quorate.resources.ocf.metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.shared_properties import number_property
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
@@ -397,11 +398,7 @@ def _depth_property(depths: tuple[int, ...]) -> tuple[PropertyDefinition, ...]:
     words = (
         f"depth of the thorough health check ({', '.join(map(str, depths))}); a higher one can need other properties"
     )
-    return (
-        PropertyDefinition(
-            name=DEPTH, kind=PropertyKind.INTEGER, default=0, minimum=0, maximum=depths[-1], words=words
-        ),
-    )
+    return (number_property(DEPTH, words, default=0, maximum=depths[-1]),)
 
 
 def _promote_property(actions: frozenset[str], default: object) -> tuple[PropertyDefinition, ...]:

@@ -11,6 +11,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
+from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
 
 MANIFEST: Final = Manifest(
     name="postgresql",
@@ -31,20 +32,8 @@ MANIFEST: Final = Manifest(
             "a change moves no data, so take the group offline and move them on every node",
         ),
         TAKE_OVER,
-        PropertyDefinition(
-            name="port",
-            kind=PropertyKind.INTEGER,
-            default=5432,
-            minimum=1,
-            maximum=65_535,
-            words="TCP port of the database, the same on all nodes",
-        ),
-        PropertyDefinition(
-            name="listen_addresses",
-            kind=PropertyKind.STRINGS,
-            default=["*"],
-            words="addresses at which the database waits for clients and replicas; *: all addresses of the node",
-        ),
+        port_property(5432, "TCP port of the database, the same on all nodes"),
+        LISTEN_ADDRESSES,
         PropertyDefinition(
             name="access",
             kind=PropertyKind.STRINGS,
@@ -73,15 +62,7 @@ MANIFEST: Final = Manifest(
             default="postgres",
             words="user that runs PostgreSQL; the administrator of the database has the same name",
         ),
-        PropertyDefinition(
-            name="stop_limit_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
-            default=30_000,
-            minimum=0,
-            maximum=3_600_000,
-            words="longest time for a normal stop; after it, PostgreSQL is killed",
-        ),
+        ms_property("stop_limit_ms", "longest time for a normal stop; after it, PostgreSQL is killed", default=30_000),
     ),
 )
 

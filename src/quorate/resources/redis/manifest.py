@@ -10,6 +10,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
+from quorate.resources.shared_properties import LISTEN_ADDRESSES, number_property, port_property
 
 DECIDED: Final = (
     *("aclfile", "masterauth", "masteruser", "rename_command", "requirepass"),
@@ -49,28 +50,14 @@ MANIFEST: Final = Manifest(
             words="password with which clients log in",
         ),
         TAKE_OVER,
-        PropertyDefinition(
-            name="port",
-            kind=PropertyKind.INTEGER,
-            default=6379,
-            minimum=1,
-            maximum=65_535,
-            words="TCP port for clients, the same on all nodes",
-        ),
-        PropertyDefinition(
-            name="replication_port",
-            kind=PropertyKind.INTEGER,
+        port_property(6379, "TCP port for clients, the same on all nodes"),
+        number_property(
+            "replication_port",
+            "TCP port for replicas, which use TLS; 0: port + 10000, or port - 10000 if that is too high",
             default=0,
-            minimum=0,
             maximum=65_535,
-            words="TCP port for replicas, which use TLS; 0: port + 10000, or port - 10000 if that is too high",
         ),
-        PropertyDefinition(
-            name="listen_addresses",
-            kind=PropertyKind.STRINGS,
-            default=["*"],
-            words="addresses at which the database waits for clients and replicas; *: all addresses of the node",
-        ),
+        LISTEN_ADDRESSES,
         PropertyDefinition(
             name="settings",
             kind=PropertyKind.STRINGS,

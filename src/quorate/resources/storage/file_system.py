@@ -22,7 +22,8 @@ from quorate.files.paths import UnsafePath, locate_file
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
+from quorate.model.resources.resource_type import Manifest, ResourceClass
+from quorate.resources.shared_properties import ms_property
 from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
@@ -36,7 +37,6 @@ MANIFEST: Final = Manifest(
     handle_kinds=("file_system",),
     separate_monitor=False,
     stop_failure_endangers_data=True,
-    timeouts=Timeouts(looks_alive_poll_interval_ms=5_000, is_alive_poll_interval_ms=60_000),
     properties=(
         PropertyDefinition(
             name="device",
@@ -78,14 +78,11 @@ MANIFEST: Final = Manifest(
             secret=True,
             words="password for cifs; the user and the domain are options: username=NAME,domain=NAME",
         ),
-        PropertyDefinition(
-            name="grace_ms",
-            kind=PropertyKind.INTEGER,
-            unit="ms",
+        ms_property(
+            "grace_ms",
+            "time for foreign programs that use the file system when the resource stops; then they are killed",
             default=5_000,
-            minimum=0,
             maximum=600_000,
-            words="time for foreign programs that use the file system when the resource stops; then they are killed",
         ),
         RESERVATION,
     ),

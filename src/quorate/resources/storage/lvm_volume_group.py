@@ -16,7 +16,7 @@ from typing import ClassVar, Final, Literal
 import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.resource_type import Manifest, ResourceClass, Timeouts
+from quorate.model.resources.resource_type import Manifest, ResourceClass
 from quorate.resources.single_calls import call_alone
 from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
@@ -56,7 +56,6 @@ MANIFEST: Final = Manifest(
     handle_kinds=("file_system",),
     separate_monitor=False,
     stop_failure_endangers_data=True,
-    timeouts=Timeouts(looks_alive_poll_interval_ms=5_000, is_alive_poll_interval_ms=60_000),
     properties=(
         PropertyDefinition(
             name="volume_group",

@@ -18,7 +18,8 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
-from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder, port_property
+from quorate.resources.shared_properties import number_property, port_property
+from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
@@ -61,14 +62,13 @@ MANIFEST: Final = Manifest(
             words="true if clients must connect from a port below 1024; otherwise every user of a client can claim to "
             "be any other user",
         ),
-        PropertyDefinition(
-            name="grace_s",
-            kind=PropertyKind.INTEGER,
+        number_property(
+            "grace_s",
+            "longest time in which clients can claim their open files again after a failover",
             unit="s",
             default=30,
             minimum=3,
             maximum=180,
-            words="longest time in which clients can claim their open files again after a failover",
         ),
         ADDRESS,
         port_property(2049),

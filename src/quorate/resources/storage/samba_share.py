@@ -15,7 +15,8 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
-from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder, port_property
+from quorate.resources.shared_properties import port_property
+from quorate.resources.storage.shared_folder import ADDRESS, FOLDER, READ_ONLY, SharedFolder
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
 

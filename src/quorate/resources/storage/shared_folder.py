@@ -74,14 +74,6 @@ ADDRESS: Final = PropertyDefinition(
 )
 
 
-def port_property(default: int) -> PropertyDefinition:
-    """Return the definition of the server's port."""
-    words = "TCP port of the server"
-    return PropertyDefinition(
-        name="port", kind=PropertyKind.INTEGER, default=default, minimum=1, maximum=65_535, words=words
-    )
-
-
 class SharedFolder(SandboxedService):
     """A resource that consists of one server for one folder."""
 
