@@ -94,7 +94,6 @@ class KeyReplacementTask:
         """The last answer of each other node that was asked for its keys, and the time of the answer."""
         self._verified_revision = 0
         """The revision of the replacement up to which this node has checked that it missed no step."""
-        self._last_logged = ""
         self._next = 0
         """The index of the other node that will be asked for keys next."""
         self._eviction_reports: dict[int, EvictedNode] = {}
@@ -118,7 +117,7 @@ class KeyReplacementTask:
             except StoreError:
                 pass  # the next check tries again
             except (OSError, ValueError, Damaged) as problem:
-                self._log_once(f"the shared keys cannot be replaced: {problem}")
+                log.retry("shared keys", detail=f"the shared keys cannot be replaced: {problem}")
             await self._context.rest(ASK_S if silent else CHECK_INTERVAL_S)
 
     async def ask_absent_nodes(self) -> None:
@@ -252,9 +251,10 @@ class KeyReplacementTask:
         elif evictions:
             # The report of one node is not enough: an evicted node could report about every other node that it was
             # evicted.
-            self._log_once(
-                "another node reports that this node was evicted; this node leaves only if more than half of the "
-                "others report it"
+            log.retry(
+                "shared keys",
+                detail="another node reports that this node was evicted; this node leaves only if more than half of "
+                "the others report it",
             )
         return held
 
@@ -285,9 +285,10 @@ class KeyReplacementTask:
         try:
             found = keys_to_take(held, usable, len(self._context.nodes()) - 1, works=works)
         except KeysContradict:
-            self._log_once(
-                "other nodes have shared keys that do not match, because one of them was evicted. Switch "
-                "that node off; this node tries again"
+            log.retry(
+                "shared keys",
+                detail="other nodes have shared keys that do not match, because one of them was evicted. Switch "
+                "that node off; this node tries again",
             )
             return
         if found is not None:
@@ -302,11 +303,6 @@ class KeyReplacementTask:
         own = next(spec for spec in self._context.nodes() if spec.node == self._node)
         await in_thread(key_files.write_keys, self._folder, after, own)
         await self._changed(_accepted(before) != _accepted(after))
-
-    def _log_once(self, text: str) -> None:
-        if text != self._last_logged:
-            log.info("shared keys", detail=text)
-        self._last_logged = text
 
 
 def _complete(answers: Mapping[int, NodeKeys]) -> dict[int, NodeKeys]:

@@ -34,7 +34,6 @@ class EvictionTask:
         self._store = context.store
         self._etcd_client = context.etcd_client
         self._sweeps = 1
-        self._last_logged = ""
 
     async def run(self) -> None:
         """Take the next step of every eviction every `CHECK_INTERVAL_S`. Never returns."""
@@ -43,7 +42,7 @@ class EvictionTask:
                 try:
                     await self.check()
                 except (EtcdError, StoreError) as problem:
-                    self._log_once(f"an eviction is delayed: {problem}")
+                    log.retry("eviction", detail=f"an eviction is delayed: {problem}")
             else:
                 self._sweeps = 1
             await self._context.rest(CHECK_INTERVAL_S)
@@ -73,7 +72,8 @@ class EvictionTask:
         step = next_eviction_step(self._view, node, mine, [item.key for item in facts.items], at, at_s)
         match step:
             case EvictionWait(why=why):
-                self._log_once(why)
+                if why:
+                    log.retry("eviction", detail=why)
             case Commit(guards=guards, writes=writes, removes=removes):
                 committed = await self._store.commit(guards, writes)
                 if removes and committed.succeeded:
@@ -88,8 +88,3 @@ class EvictionTask:
             if evicted & set(member.peerURLs):
                 await self._etcd_client.remove_member(member.id)
                 log.info("eviction", detail=f"database member {member.id:x} of an evicted node was removed")
-
-    def _log_once(self, text: str) -> None:
-        if text and text != self._last_logged:
-            log.info("eviction", detail=text)
-        self._last_logged = text

@@ -187,18 +187,14 @@ class FencingTask:
 
     async def _record_proof(self, target: Target, by: str) -> None:
         """Record that a node is off, and try again until the write succeeds, because groups may wait for this proof."""
-        last_logged = ""
         while (decided := fencing_transaction(self._view, target, by, self._context.wall_time()))[1]:
             try:
                 if (await self._store.commit(*decided)).succeeded:
                     return
             except StoreError as problem:
-                if str(problem) != last_logged:
-                    last_logged = str(problem)
-                    log.info(
-                        "fencing",
-                        detail=f"node {target.node} was fenced by {by}, but this is not recorded yet: {problem}",
-                    )
+                log.retry(
+                    "fencing", detail=f"node {target.node} was fenced by {by}, but this is not recorded yet: {problem}"
+                )
             await self._context.stepped()
 
     async def _record_attempt(self, node: int, attempt: FenceAttempt) -> None:
