@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from in_memory.commands_run import Command, make_group, make_resource, problems_of, refused, run
+from in_memory.commands_run import Command, make_group, make_resource, problems_of, properties_of, refused, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.adapters import pki
@@ -13,7 +13,6 @@ from quorate.control.cluster.replace_keys import replace_keys
 from quorate.control.cluster.users import endpoints, servers
 from quorate.control.groups import group_sets
 from quorate.control.nodes.evict import evict_node
-from quorate.control.queries.properties import list_properties
 from quorate.control.queries.status import cluster_status
 from quorate.model import keys
 from quorate.model.base import replace
@@ -41,7 +40,7 @@ def rename(name: str) -> Command:
 
 
 def shown_address(world: NodeInMemory) -> object:
-    (shown,) = list_properties(world, "cluster", "").objects
+    (shown,) = properties_of(world, "cluster", "").objects
     return next(one.value for one in shown.properties if one.name == "address")
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from in_memory.commands_run import problems_of, run
+from in_memory.commands_run import problems_of, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.cluster.fault_domains import (
@@ -18,7 +18,6 @@ from quorate.control.history.past_changes import read_history
 from quorate.control.history.revert import revert_change
 from quorate.control.nodes.properties import change_node
 from quorate.control.queries.forecast import domain_loss, forecast
-from quorate.control.queries.properties import list_properties
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
@@ -96,7 +95,7 @@ async def test_renamed_and_moved_racks_can_be_reverted_with_their_nodes(world: N
 @pytest.mark.conformance("FD-02")
 async def test_property_fault_domain_of_a_node_lists_the_fault_domains_that_contain_it(world: NodeInMemory) -> None:
     await put_node(world, "node1", site="north", fault_domain=["rack1", "blade"])
-    (found,) = list_properties(world, "node", "node1").objects
+    (found,) = properties_of(world, "node", "node1").objects
     assert next(one.value for one in found.properties if one.alias == "FaultDomain") == [
         "north",
         "rack1",

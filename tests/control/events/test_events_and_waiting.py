@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from in_memory.commands_run import make_group, make_resource, run
+from in_memory.commands_run import make_group, make_resource, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.events.describe import EventDescriptions
@@ -16,7 +16,6 @@ from quorate.control.execution.wait import wait_for
 from quorate.control.groups import group as groups
 from quorate.control.groups.move import move_group
 from quorate.control.nodes import pause_drain_stop as nodes
-from quorate.control.queries.properties import list_properties
 from quorate.core.membership.quarantine import threshold
 from quorate.model import keys
 from quorate.model.base import Value, replace
@@ -251,7 +250,7 @@ async def test_wait_for_a_move_fails_if_the_group_runs_on_its_former_node_again(
 
 def drain_of(world: NodeInMemory, node: str) -> tuple[PropertyValue, PropertyValue]:
     """Return the status of a drain, and the node that takes the groups."""
-    shown = {one.name: one.value for one in list_properties(world, "node", node).objects[0].properties}
+    shown = {one.name: one.value for one in properties_of(world, "node", node).objects[0].properties}
     return shown["node_drain_status"], shown["node_drain_target"]
 
 

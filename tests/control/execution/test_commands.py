@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 
 import pytest
-from in_memory.commands_run import Command, make_group, make_resource, problems_of, run
+from in_memory.commands_run import Command, make_group, make_resource, problems_of, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 from twins.store_memory import Fault
 
@@ -19,7 +19,6 @@ from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.groups.move import move_group
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.objects import show_group, show_node, show_resource
-from quorate.control.queries.properties import list_properties
 from quorate.control.queries.status import cluster_status
 from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import place
@@ -81,7 +80,7 @@ async def test_setting_the_preferred_owners_replaces_the_whole_list(world: NodeI
         return lambda v, o: groups.change_group(v, "web", request, o)
 
     def shown() -> tuple[str, ...]:
-        listed = {p.name: p for p in list_properties(world, "group", "web").objects[0].properties}["preferred_owners"]
+        listed = {p.name: p for p in properties_of(world, "group", "web").objects[0].properties}["preferred_owners"]
         group = show_group(world, "web")
         assert listed.value == listed.effective == group.properties["preferred_owners"] == list(group.preferred_owners)
         assert listed.source == ("set" if group.preferred_owners else "default")

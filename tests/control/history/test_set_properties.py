@@ -7,13 +7,12 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from in_memory.commands_run import make_group, make_resource, run
+from in_memory.commands_run import make_group, make_resource, properties_of, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.execution.change import ChangeResult
 from quorate.control.groups import group_sets
 from quorate.control.history.set_properties import set_properties
-from quorate.control.queries.properties import list_properties
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.enrolment import AuditRecord
@@ -107,7 +106,7 @@ async def test_object_that_is_given_twice_gets_the_properties_of_both_entries(wo
 
 
 def of(world: NodeInMemory, kind: str, name: str, wanted: str) -> PropertyView:
-    (found,) = list_properties(world, kind, name).objects
+    (found,) = properties_of(world, kind, name).objects
     return next(entry for entry in found.properties if entry.name == wanted)
 
 
@@ -137,14 +136,14 @@ async def test_property_list_names_the_source_of_each_value(world: NodeInMemory)
 async def test_property_list_contains_every_property_of_every_class(world: NodeInMemory) -> None:
     from quorate.model.common_properties import CLASSES
 
-    found = (await asyncio.to_thread(list_properties, world, "", "")).objects
+    found = (await asyncio.to_thread(properties_of, world, "", "")).objects
     assert {one.kind for one in found} == set(CLASSES)
     for one_object in found:
         defined = CLASSES[one_object.kind]
         assert [p.name for p in one_object.properties] == [d.name for d in (*defined.settable, *defined.read_only)]
         assert [p.name for p in one_object.properties if p.read_only and p.value is None] == [], one_object.name
     with pytest.raises(Refused) as caught:
-        list_properties(world, "group", "wep")
+        properties_of(world, "group", "wep")
     assert "did you mean web?" in caught.value.problems[0].remedy
 
 

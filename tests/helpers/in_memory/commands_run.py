@@ -12,10 +12,12 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.groups.group import create_group
 from quorate.control.groups.resource_definition import create_resource
+from quorate.control.queries.properties import list_properties, numerous_properties
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused
 from quorate.schema.groups import NewGroup
+from quorate.schema.properties import PropertyList
 from quorate.schema.resources import NewResource
 
 A = TypeVar("A", bound=Value)
@@ -56,3 +58,8 @@ async def make_resource(world: NodeInMemory, name: str, group: str = "web", **fi
     program = {"type": "generic_application", "properties": {"command_line": "/bin/sleep 9", "user": "root"}}
     request = NewResource(name=name, group=group, **(fields if "type" in fields else program | fields))  # type: ignore[arg-type]
     return await run(world, lambda view, change_context: create_resource(view, request, change_context))
+
+
+def properties_of(world: NodeInMemory, kind: str, name: str) -> PropertyList:
+    """Return the properties of objects, in the two steps of the API."""
+    return list_properties(world, kind, name, numerous_properties(world, kind))

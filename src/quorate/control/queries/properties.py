@@ -45,14 +45,13 @@ def numerous_properties(context: TypedReadContext, kind: str) -> dict[str, list[
 
 
 def list_properties(
-    context: Context, kind: str, name: str, numerous: Mapping[str, list[ObjectProperties]] | None = None
+    context: Context, kind: str, name: str, numerous: Mapping[str, list[ObjectProperties]]
 ) -> PropertyList:
     """Return the properties of one object, of all objects of one kind, or of all objects.
 
     If there is no object of this kind, return the properties that a new object would have, without a name. Raises
-    Refused if there is no object with this name. `numerous` is the result of `numerous_properties`, if it is known.
+    Refused if there is no object with this name. `numerous` is the result of `numerous_properties`.
     """
-    numerous = numerous_properties(context, kind) if numerous is None else numerous
     kinds = (kind,) if kind else CLASSES
     found = [made for each in kinds for made in (numerous[each] if each in _NUMEROUS else _OBJECTS[each](context))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]
