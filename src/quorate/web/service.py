@@ -1,4 +1,7 @@
-"""Send the requests of people to the service of this node, each in the session of its person."""
+"""Send the requests of people to the service of this node, each in the session of its person.
+
+The package `client` does not fit here. It has one identity for each connection, and repeats requests on other nodes.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,7 @@ class Service:
 
     async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
         """Return a view. Raises NotDone."""
-        return await self._ask("GET", path, kind, session=session, query=query)
+        return decode(await self._send(session, "GET", path, query=query), kind, "answer")
 
     async def history(self, session: str, /, **query: str) -> PastChanges:
         """Return past changes, or none if the database does not answer. Raises NotDone if the person may not."""
@@ -70,23 +73,24 @@ class Service:
         self, session: str, method: str, path: str, body: Mapping[str, object] | Value, /, **query: str
     ) -> ChangeResponse:
         """Change something, or ask for a preview. Raises NotDone."""
-        return await self._ask(method, path, ChangeResponse, session=session, query=query, body=encode(body))
+        changes = query.get("preview") != "true"
+        answer = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
+        return decode(answer, ChangeResponse, "answer")
 
     async def can_run(self, session: str, resource: NewResource) -> CanRunAnswer:
         """Ask the possible owners of a new resource if they could run it. Raises NotDone."""
-        return await self._ask(
-            "POST", "/v1/can-run", CanRunAnswer, session=session, body=encode(question_about(resource))
-        )
+        answer = await self._send(session, "POST", "/v1/can-run", body=encode(question_about(resource)))
+        return decode(answer, CanRunAnswer, "answer")
 
     async def send_test(self, session: str, receiver: str) -> AlertTest:
         """Let this node send a test message to a receiver of alerts. Raises NotDone."""
-        return await self._ask(
-            "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test", AlertTest, session=session
-        )
+        answer = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
+        return decode(answer, AlertTest, "answer")
 
     async def make_token(self, session: str) -> NewToken:
         """Return a new token with which one machine can join. Raises NotDone."""
-        return await self._ask("POST", "/v1/tokens", NewToken, session=session, body=encode(TokenRequest()))
+        answer = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
+        return decode(answer, NewToken, "answer")
 
     async def changes(self, session: str) -> AsyncIterator[DatabaseChange | None]:
         """Yield None at the beginning, and then each change of the database. Raises NotDone."""
@@ -106,33 +110,23 @@ class Service:
 
     async def sign_in(self, request: SignInRequest) -> SignInAnswer:
         """Begin a session. Raises NotDone."""
-        return await self._ask("POST", SIGN_IN_PATH, SignInAnswer, body=encode(request))
+        return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInAnswer, "answer")
 
     async def sign_out(self, session: str) -> None:
         """End a session. Raises NotDone."""
-        await self._send("DELETE", SIGN_IN_PATH, session=session)
-
-    async def _ask(
-        self,
-        method: str,
-        path: str,
-        kind: type[V],
-        *,
-        session: str = "",
-        query: Mapping[str, str] | None = None,
-        body: bytes | None = None,
-    ) -> V:
-        return decode(await self._send(method, path, session=session, query=query, body=body), kind, "answer")
+        await self._send(session, "DELETE", SIGN_IN_PATH)
 
     async def _send(
         self,
+        session: str,
         method: str,
         path: str,
         *,
-        session: str = "",
         query: Mapping[str, str] | None = None,
         body: bytes | None = None,
+        changes: bool = False,
     ) -> bytes:
+        """Return the body of the answer. If the request `changes` something, a lost answer leaves that unknown."""
         headers = {"authorization": f"Bearer {session}"} if session else {}
         request = HttpRequest(
             method,
@@ -146,6 +140,9 @@ class Service:
         try:
             answer = await self._http.send(request)
         except NoAnswer as problem:
+            if changes and problem.was_sent:
+                lost = error("answer_lost", receiver="the service of this node", problem=problem)
+                raise NotDone(504, (lost,)) from problem
             raise NotDone(503, (error("service_silent", problem=problem),)) from problem
         if answer.status >= 300:
             raise NotDone(answer.status, decode(answer.content, ProblemDocument, "answer").problems)

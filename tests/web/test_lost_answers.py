@@ -1,0 +1,35 @@
+"""If the service does not answer, the console tells whether a change can have been made."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable
+from pathlib import Path
+
+import pytest
+
+from quorate.schema.objects import WhoAmI
+from quorate.web.service import NotDone, Service
+
+MOVE = ("a session", "POST", "/v1/groups/web/move")
+
+
+async def problem_of(request: Awaitable[object]) -> str:
+    with pytest.raises(NotDone) as raised:
+        await request
+    (problem,) = raised.value.problems
+    return problem.code
+
+
+async def test_outcome_is_unknown_only_if_the_service_has_received_a_change(tmp_path: Path) -> None:
+    async def end_without_answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.close()
+
+    async with Service(tmp_path / "console.sock") as service:
+        assert await problem_of(service.change(*MOVE, {})) == "service_silent", "nothing was sent"
+        async with await asyncio.start_unix_server(end_without_answer, tmp_path / "console.sock"):
+            assert await problem_of(service.change(*MOVE, {})) == "answer_lost"
+            assert await problem_of(service.make_token("a session")) == "answer_lost"
+            assert await problem_of(service.change(*MOVE, {}, preview="true")) == "service_silent"
+            assert await problem_of(service.read("a session", "/v1/me", WhoAmI)) == "service_silent"
