@@ -12,6 +12,8 @@ from simulator.random_cluster import draw
 from simulator.run import run
 from simulator.stories.stories import STORIES, Story
 
+pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+
 SEEDS = 60
 
 FROM_SEEDS = (

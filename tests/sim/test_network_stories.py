@@ -19,6 +19,8 @@ from simulator.world import World
 from quorate.core.authority.timings import DEFAULT, FAST, Timings
 from quorate.model.base import replace
 
+pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+
 BEGIN_S = 8.0
 WATCHED_HEARTBEATS = 100
 """For so many heartbeats the tests watch membership after it should have settled."""

@@ -14,6 +14,8 @@ from simulator.run import run
 
 from quorate.model.base import replace
 
+pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+
 SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
     "cluster": (lambda seed: run(draw(seed)).problem, 160),
     "wall_clocks": (lambda seed: run(replace(draw(seed), wall_step_s=7200.0)).problem, 20),

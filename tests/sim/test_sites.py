@@ -12,6 +12,8 @@ from simulator.world import World
 
 from quorate.core.authority.timings import DEFAULT, Pace
 
+pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+
 BEGIN_S = 8.0
 NEAR_S = DEFAULT.suspicion_s
 FAR = Pace(0.22, 1.1)

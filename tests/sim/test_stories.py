@@ -8,6 +8,8 @@ from simulator.stories.stories import STORIES, Story
 
 from quorate.model.base import replace
 
+pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+
 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("story", STORIES, ids=lambda story: story.name)
