@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 from real_nodes.cable import hear_announcements
+from real_nodes.made_labs import seen_from_here, state_folder
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
@@ -217,25 +218,24 @@ def replace_addresses(cluster: Cluster, node: str, made: Callable[[str], str]) -
 def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Cluster, older: bool) -> None:
     """A member on an older disk is rebuilt before it votes: otherwise it could elect a leader that lacks a write."""
     with under_watch(cluster):
-        disk, copy = state(cluster, "node3") / "store", state(cluster, "node3") / "store-of-yesterday"
-        shutil.copytree(disk, copy)
+        copy = take_snapshot(cluster, "node3", "store")
         for number in range(5):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=write {number}")
         cluster.wait_longer_than_takeover()  # the other nodes learn and store the progress of this member
         for node in NODES:
             cluster.lab.power_off(node)
         if older:
-            shutil.rmtree(disk)
-            copy.rename(disk)
+            set_back(cluster, "node3", copy, "store")
         for node in ("node3", "node1", "node2"):
             cluster.lab.power_on(node, PROGRAM)
+        disk = state(cluster, "node3") / "store"
         if older:
             until("the older member is put aside", lambda: bool(list(disk.glob("*.retired-*"))), 2 * LIMIT_S)
         until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), 2 * LIMIT_S)
         assert "write 4" in cluster.scenario.cli("node3", "group", "show", GROUP, "--json")
         retired = list(disk.glob("*.retired-*"))
         assert bool(retired) == older, "only an older disk is replaced"
-        for folder in (copy, *retired):
+        for folder in retired:
             shutil.rmtree(folder, ignore_errors=True)
 
 
@@ -243,16 +243,14 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
 def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept(cluster: Cluster) -> None:
     """Node 1 gets an older disk, node 3 was off during the changes, and node 2, which has them, starts last."""
     with under_watch(cluster):
-        disk, copy = state(cluster, "node1"), state(cluster, "node1").with_name("snapshot")
         stop(cluster, "node3")
-        shutil.copytree(disk, copy)
+        copy = take_snapshot(cluster, "node1")
         for number in range(20):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=lost {number}")
         cluster.wait_longer_than_takeover()
         for node in NODES:
             cluster.lab.power_off(node)
-        replace_content(disk, copy)
-        shutil.rmtree(copy)
+        set_back(cluster, "node1", copy)
         for node in ("node1", "node3"):
             cluster.lab.power_on(node, PROGRAM)
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
@@ -280,21 +278,19 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
     two histories apart, and once all three served, each with other data.
     """
     with under_watch(cluster):
-        disk, copy = state(cluster, "node2"), state(cluster, "node2").with_name("snapshot")
         for number in range(5):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=before {number}")
         cluster.lab.power_off("node1")
         until("node1 is missed", lambda: cluster.states("node3").get("node1") == "down", LIMIT_S)
         cluster.lab.power_off("node2")
-        shutil.copytree(disk, copy)
+        copy = take_snapshot(cluster, "node2")
         cluster.lab.power_on("node2", PROGRAM)
         until("the database takes changes", lambda: describes(cluster, "node3", "lost"), LIMIT_S)
         for number in range(3):  # these changes are newer than the copy of the database
             cluster.scenario.cli("node3", "group", "set", GROUP, f"description=lost {number}")
         for node in ("node2", "node3"):
             cluster.lab.power_off(node)
-        replace_content(disk, copy)
-        shutil.rmtree(copy)
+        set_back(cluster, "node2", copy)
         for node in ("node2", "node1"):
             cluster.lab.power_on(node, PROGRAM)
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
@@ -319,9 +315,8 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
         cluster.scenario.cli("node1", "group", "move", GROUP, "--to", "node3", "--wait")
         stop(cluster, "node2")
         retired = former_members(cluster, "node3")
-        own = state(cluster, "node2").with_name("own")
-        shutil.copytree(state(cluster, "node2"), own)
-        replace_content(state(cluster, "node2"), state(cluster, "node3"))
+        own = take_snapshot(cluster, "node2")
+        set_back(cluster, "node2", state(cluster, "node3"))
         cluster.scenario.cli("node1", "group", "set", GROUP, "description=younger than the copy")
         began_s = boot_time_s()
         cluster.run_node("node2")
@@ -335,8 +330,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
                 "the copy says nothing"
             )
         cluster.lab.power_off("node2")
-        replace_content(state(cluster, "node2"), own)
-        shutil.rmtree(own)
+        set_back(cluster, "node2", own)
         until("the copy is forgotten", lambda: "node_claimed_twice" not in problems(cluster), LIMIT_S)
         assert cluster.states("node1").get("node3") == "up"
         assert cluster.owners_since(began_s) == [], "the original keeps its groups"
@@ -354,7 +348,7 @@ def describes(cluster: Cluster, node: str, text: str) -> bool:
 
 def state(cluster: Cluster, node: str) -> Path:
     """Return the folder that is /var/lib/quorate on that machine."""
-    return cluster.lab.folder / node / "state"
+    return seen_from_here(cluster.lab, node)
 
 
 def former_members(cluster: Cluster, node: str) -> set[str]:
@@ -362,8 +356,17 @@ def former_members(cluster: Cluster, node: str) -> set[str]:
     return {path.name for path in (state(cluster, node) / "store").glob("*.retired-*")}
 
 
-def replace_content(folder: Path, source: Path) -> None:
-    """Replace the content of a folder by that of another one. The folder itself stays: the machine has mounted it."""
-    for item in folder.iterdir():
-        shutil.rmtree(item) if item.is_dir() else item.unlink()
-    shutil.copytree(source, folder, dirs_exist_ok=True)
+def take_snapshot(cluster: Cluster, node: str, part: str = "") -> Path:
+    """Copy the state folder of a machine, or a folder in it, to this computer. Return the copy."""
+    copy = cluster.lab.folder / node / "snapshot"
+    shutil.rmtree(copy, ignore_errors=True)
+    with state_folder(cluster.lab, node) as folder:
+        return Path(shutil.copytree(folder / part, copy))
+
+
+def set_back(cluster: Cluster, node: str, source: Path, part: str = "") -> None:
+    """Replace the content of the state folder of a machine, or of a folder in it, by that of another folder."""
+    with state_folder(cluster.lab, node) as folder:
+        for item in (folder / part).iterdir():
+            shutil.rmtree(item) if item.is_dir() else item.unlink()
+        shutil.copytree(source, folder / part, dirs_exist_ok=True)

@@ -52,7 +52,7 @@ def install(lab: Lab, files: dict[str, str]) -> None:
     paths = {name if "/" in name else f"/etc/systemd/system/{name}": text for name, text in files.items()}
     writes = "; ".join(f"printf %s {shlex.quote(text)} >{path}; chmod +x {path}" for path, text in paths.items())
     for node in NODES:
-        assert shell(lab, node, f"{writes}; systemctl daemon-reload") == ""
+        assert shell(lab, node, f"{writes}; sync -f /; systemctl daemon-reload") == ""
 
 
 def where(lab: Lab, condition: str, nodes: tuple[int, ...] = NODES) -> list[int]:
@@ -311,6 +311,7 @@ def test_service_that_was_started_with_su_is_ended_by_one_survivor(lab: Lab, sig
 def test_node_that_returns_stops_what_its_agents_have_left_and_reports_the_rest(lab: Lab) -> None:
     link = "test -L /etc/expire"
     with group(lab, "link --type ocf:heartbeat:symlink --set link=/etc/expire --set target=/etc/hostname"):
+        shell(lab, 3, "sync /etc")  # the agent does not, and the link must survive
         lab.power_off(3)
         until("node3 is down", lambda: node_states(lab).get("node3") == "down", LIMIT_S)
         cluster(lab, "group set g preferred_owners=node1")  # so that the group does not return
@@ -341,7 +342,7 @@ def test_group_of_an_agent_moves_only_after_its_stop_if_its_resource_host_dies(l
 
 def test_evicted_machine_does_not_start_the_service_of_the_cluster_at_boot(lab: Lab) -> None:
     install(lab, {"queue.service": "[Service]\nExecStart=sleep 86441\n[Install]\nWantedBy=multi-user.target\n"})
-    shell(lab, 2, "systemctl enable queue")
+    shell(lab, 2, "systemctl enable queue; sync -f /")
     with group(lab, "queue --type systemd:queue"):
         evicted = quorate(lab, 1, "node", "evict", "node2", "--wait")
         assert "node2 will not start queue.service" in evicted.stdout + evicted.stderr

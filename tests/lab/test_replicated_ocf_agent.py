@@ -19,6 +19,7 @@ mkdir -p {FOLDER}/data
 printf 'port 6379\\nbind *\\nprotected-mode no\\nappendonly yes\\ndir {FOLDER}/data\\n' > {FOLDER}/redis.conf
 chmod 755 /var/lib/quorate
 chown -R redis {FOLDER}/data
+sync --file-system {FOLDER}
 printf '10.77.1.%s\\n' '1 node1' '2 node2' '3 node3' > /etc/hosts
 printf '%s: files\\n' hosts passwd group > /etc/nsswitch.conf # no name server answers on these machines
 """

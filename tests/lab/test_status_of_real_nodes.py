@@ -14,13 +14,14 @@ from pathlib import Path
 
 import pytest
 from real_nodes.following_remedies import commands_in, execute, problem, solve
+from real_nodes.made_labs import seen_from_here
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 from test_faulty_networks import dropping, stop
 
 import quorate
 from quorate.client import Cluster as OpenedCluster
 from quorate.client import open_cluster
-from quorate.lab import backends
+from quorate.lab import backends, machine_disk
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET
@@ -88,8 +89,7 @@ def lose(cluster: Cluster, node: str) -> None:
 
 def client_of(cluster: Cluster, node: str) -> OpenedCluster:
     """Return a client of the service on this node. It is much faster than a command for each request."""
-    first_process = cluster.lab.backend.execution_target(cluster.lab.machine(node)).first_process
-    return open_cluster(f"unix:/proc/{first_process}/root/run/quorate/service.sock")
+    return open_cluster(f"unix:{seen_from_here(cluster.lab, node, '/run/quorate/service.sock')}")
 
 
 # ---------------------------------------------------------------- nodes and votes
@@ -374,8 +374,7 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
 
 def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(cluster: Cluster) -> None:
     lose(cluster, "node3")
-    for kept in (cluster.lab.folder / "node3/state").iterdir():
-        shutil.rmtree(kept) if kept.is_dir() else kept.unlink()
+    (cluster.lab.folder / "node3" / machine_disk.FILE).unlink()
     cluster.lab.power_on("node3", None)
     status, said = join(cluster, "node3")
     assert (status, "name_of_lost_node" in said) == (2, True), said

@@ -168,7 +168,7 @@ def test_unit_can_be_started_by_everybody_after_its_resource_was_deleted(lab: La
 
 
 def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(lab: Lab) -> None:
-    output(lab, "touch", "/etc/kept")
+    output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
     lab.power_off(1)
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"

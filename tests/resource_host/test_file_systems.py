@@ -333,7 +333,8 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
                 key.data()
         before = sectors_written(device)
         assert program.wait(30) == 1, "the program gets an error"
-        os.sync()
+        for words in (("--file-system", point), (device,)):
+            subprocess.run(("sync", *words), check=False, capture_output=True)  # a file system that is shut down fails
         time.sleep(0.5)  # the kernel writes old data after some time
         assert sectors_written(device) == before
     assert not holdings.held

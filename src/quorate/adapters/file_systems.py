@@ -17,6 +17,7 @@ It loads this module, so this module uses only Python's standard library.
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import fcntl
 import os
@@ -53,6 +54,11 @@ _SHUT_DOWN: Final = 0x8004_587D
 """The request `XFS_IOC_GOINGDOWN`, which is the same for ext4."""
 _WRITE_NOTHING: Final = 2
 _WRITE_EVERYTHING: Final = 0
+
+_LIBC: Final = ctypes.CDLL(None, use_errno=True)
+_FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # the numbers of these system calls on x86, ARM, POWER, s390 and RISC-V
+_CLOEXEC, _SET_STRING, _CREATE = 1, 1, 6
+_NOSUID_NODEV_NOEXEC_NOATIME: Final = 0x1E
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +115,25 @@ def is_released(device: str) -> bool:
             raise
         return problem.errno == errno.ENOENT
     return True
+
+
+def mount_without_point(device: str, kind: str) -> int:
+    """Mount a file system without a mount point, and return the descriptor of the mount. Raises OSError."""
+
+    def call(*arguments: int | bytes | None) -> int:
+        result = int(_LIBC.syscall(*(ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)))
+        if result < 0:
+            number = ctypes.get_errno()
+            raise OSError(number, f"{device} cannot be mounted: {os.strerror(number)}")
+        return result
+
+    settings = call(_FSOPEN, kind.encode(), _CLOEXEC)
+    try:
+        call(_FSCONFIG, settings, _SET_STRING, b"source", os.fsencode(device), 0)
+        call(_FSCONFIG, settings, _CREATE, None, None, 0)
+        return call(_FSMOUNT, settings, _CLOEXEC, _NOSUID_NODEV_NOEXEC_NOATIME)
+    finally:
+        os.close(settings)
 
 
 def has_failed(mount: Mount) -> bool:

@@ -16,7 +16,6 @@ Quorate is installed on the machines from its Debian package. Clients use each s
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 from collections.abc import Callable, Sequence
@@ -146,7 +145,8 @@ class Services(Demo):
         with ExitStack() as stack:
             self._set_up_disks(stack)
             self._create_groups()
-            os.sync()  # otherwise, the services would have to wait for the data of the installation
+            for machine in scenario.lab.plan.node_machines:  # a power loss must not take the installation away
+                self._shell(machine.name, f"sync --file-system / {SHARED_POINT}")
             for service in SERVICES:
                 target = f"{service.address}:{service.port}"
                 record = self._record(service)

@@ -57,7 +57,10 @@ class Backend(Protocol):
         """
 
     def power_off(self, machine: Machine) -> None:
-        """Disconnect the machine's networks, then kill all its processes at once."""
+        """Disconnect the machine's networks, then kill all its processes at once.
+
+        A machine in namespaces also loses the data that it has not synced.
+        """
 
     def is_on(self, machine: Machine) -> bool:
         """Return True if the machine has power."""

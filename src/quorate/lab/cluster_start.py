@@ -108,7 +108,7 @@ class Recipe:
         On a machine with systemd, the node also starts at each boot.
         """
         if self.plan.systemd:
-            words = ("systemctl", "enable", "--now", "quorate")
+            words = ("sh", "-c", "systemctl enable --now quorate && sync /etc/systemd/system/multi-user.target.wants")
             done = backends.run(self.backend, machine, words, limit_s=COMMAND_LIMIT_S, capture=True)
             if done.returncode:
                 raise self._failure(machine, words, done)
@@ -131,8 +131,9 @@ class Recipe:
         if not lines:
             return
         root = self.backend.environment(machine).get(ROOT_ENVIRONMENT, "")
-        words = ("sh", "-c", 'mkdir -p "$1/etc/quorate" && printf "%s\\n" "$2" >"$1/etc/quorate/node.toml"')
-        done = backends.run(self.backend, machine, (*words, "sh", root, "\n".join(lines)), limit_s=COMMAND_LIMIT_S)
+        script = 'mkdir -p "$1" && cd "$1" && printf "%s\\n" "$2" >node.toml && sync node.toml .'
+        words = ("sh", "-c", script, "sh", f"{root}/etc/quorate", "\n".join(lines))
+        done = backends.run(self.backend, machine, words, limit_s=COMMAND_LIMIT_S)
         if done.returncode:
             raise self._failure(machine, ("sh",), done)
 

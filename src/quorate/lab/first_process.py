@@ -10,7 +10,8 @@ This program forks. The parent writes the child into the ledger before the child
 the first process, with process id 1 in its namespace. The child gives the machine its own /proc and /run, and its own
 /etc/quorate, /var/lib/quorate and /var/log/quorate. The three folders with the name `quorate` need not exist on the
 real computer. Therefore /etc, /var/lib and /var/log get a writable layer that disappears with the machine, and the
-machine's folders are mounted there. Then the child prints `ready`.
+machine's folders are mounted there. The first two are on the machine's disk (`lab.machine_disk`). Then the child prints
+`ready`.
 
     python -m quorate.lab.first_process <machine> <folder of the machine> <ledger> [--systemd [option of systemd]]
 """
@@ -20,14 +21,13 @@ from __future__ import annotations
 import os
 import signal
 import socket
-import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NoReturn
 
 from quorate.adapters.process import kernel
-from quorate.lab import systemd_machine
+from quorate.lab import machine_disk, systemd_machine
 from quorate.lab.ledger import Ledger, Process
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
 
@@ -41,8 +41,9 @@ READY: Final = "ready"
 NETWORKS_CONNECTED: Final = signal.SIGUSR1
 """The signal after which a machine with systemd boots. A real machine has its network cards when it boots, too."""
 
-PARTS: Final = {"etc": "/etc", "state": "/var/lib", "log": "/var/log"}
-"""For each folder of a lab machine, the system folder in which it is mounted with the name `quorate`."""
+LOG_FOLDER: Final = "log"
+"""The name of /var/log/quorate in the machine's folder. It is not on the disk, so it has the last lines before a power
+loss, and people can read it while the machine is off."""
 
 
 def main(machine: str, folder: Path, ledger: Ledger, options: Sequence[str]) -> None:
@@ -75,9 +76,8 @@ def _run_first_process(machine: str, folder: Path, options: Sequence[str]) -> No
         while True:
             signal.sigwait({signal.SIGCHLD})
             _reap()
-    except (OSError, subprocess.CalledProcessError) as problem:
-        words = problem.stderr.decode().strip() if isinstance(problem, subprocess.CalledProcessError) else ""
-        print(f"{problem} {words}", file=sys.stderr, flush=True)
+    except OSError as problem:
+        print(problem, file=sys.stderr, flush=True)
     finally:
         os._exit(code)
 
@@ -106,14 +106,16 @@ def _mount_all(folder: Path) -> None:
     _mount("--make-rshared", "/")  # systemd also does this first on every machine
     _mount("-t", "proc", "proc", "/proc")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
-    for part, below in PARTS.items():
-        upper, work = Path(f"/run/lab/{part}/upper"), Path(f"/run/lab/{part}/work")
-        for made in (upper, work):
-            made.mkdir(parents=True)
+    machine_disk.mount(folder)
+    disk = machine_disk.POINT
+    for below, own in {"/etc": disk / "etc", "/var/lib": disk / "state", "/var/log": folder / LOG_FOLDER}.items():
+        upper, work = Path(f"/run/lab/{own.name}/upper"), Path(f"/run/lab/{own.name}/work")
+        for made in (upper, work, own):
+            made.mkdir(parents=True, exist_ok=True)
         _mount("-t", "overlay", "-o", f"lowerdir={below},upperdir={upper},workdir={work}", "overlay", below)
         place = Path(below) / "quorate"
         place.mkdir(exist_ok=True)
-        _mount("--bind", str(folder / part), str(place))
+        _mount("--bind", str(own), str(place))
     Path("/run/quorate").mkdir()
     shared = Path(SHARED_POINT)
     shared.mkdir(parents=True)
@@ -121,7 +123,7 @@ def _mount_all(folder: Path) -> None:
 
 
 def _mount(*words: str) -> None:
-    subprocess.run(("mount", *words), check=True, capture_output=True)
+    machine_disk.run("mount", *words)
 
 
 def _reap() -> None:

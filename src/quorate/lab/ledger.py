@@ -1,8 +1,9 @@
-"""Keep a list of the processes, control groups and disks of a lab, so that the lab can always be removed completely.
+"""Keep a list of the processes, control groups and shared disks of a lab, so that the lab can always be removed.
 
 Only these parts go on after the command that made them has ended. All other parts of a lab are in the
 namespaces of these processes: bridges, cables, addresses, packet filters and mounts. These parts disappear together
-with the processes. Other programs of the computer do not see these parts, so their names cannot conflict.
+with the processes, and the loop device of each machine disappears with its mount. Other programs of the computer do not
+see these parts, so their names cannot conflict.
 
 A process or control group is listed before it can do anything. The kernel later gives the same process id to other
 processes. Therefore the entry of a process also has its start time and the id of the present boot. `undo` ends and

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.lab import cgroup, first_process, systemd_machine
+from quorate.lab import cgroup, first_process, machine_disk, systemd_machine
 from quorate.lab.backends import base_environment, is_stopped, send
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.ledger import Ledger, Process
@@ -55,8 +55,7 @@ class Namespaces:
                 self._ledger.record_cgroup(group)
                 group.mkdir()
         folder = self._folder / machine.name
-        for part in first_process.PARTS:
-            (folder / part).mkdir(parents=True, exist_ok=True)
+        folder.mkdir(exist_ok=True)
         words = python_module("quorate.lab.first_process", machine.name, str(folder), str(self._folder / LEDGER_FILE))
         if systemd:
             words += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
@@ -84,7 +83,7 @@ class Namespaces:
                 raise LabError("machine_not_started", machine=machine.name, problem=problem)
 
     def power_off(self, machine: Machine) -> None:
-        """Disconnect the machine's networks, then kill all its processes at once.
+        """Disconnect the machine's networks, kill all its processes at once, and drop what they have not synced.
 
         The first process can end only after the parents of all other processes in its namespace have read their exit
         status. A process that entered from outside has a parent outside, which may be frozen. Therefore the whole
@@ -92,8 +91,9 @@ class Namespaces:
         """
         first_process = self._first(machine)
         self._switch.unplug(machine)
-        cgroup.kill(self._group_of(machine))
-        first_process.kill()
+        with machine_disk.losing_power(self._folder / machine.name, first_process.pid):
+            cgroup.kill(self._group_of(machine))
+            first_process.kill()
         cgroup.freeze(self._group_of(machine), frozen=False)
         self._switch.remove(machine)
 

@@ -11,13 +11,11 @@ import os
 import subprocess
 import threading
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems
-from quorate.files.mounts import mounts_of_device
-from quorate.lab import backends
+from quorate.lab import backends, machine_disk
 from quorate.lab.cluster import Lab
 from quorate.lab.ledger import Ledger
 from quorate.lab.plan import LEDGER_FILE, LabError, Machine
@@ -92,15 +90,11 @@ class SharedDisks:
         return began_s
 
     def _stop_writes(self, target: Machine) -> None:
-        first = Ledger(self.lab.folder / LEDGER_FILE).first_process(target.name)
-        assert first is not None
-        process = Path("/proc", str(first.pid))
         for device in self._devices[target.name].values():
-            number = file_systems.device_number(device)
-            for mount in mounts_of_device(device, number, process / "mountinfo"):
-                file_systems.shut_down(replace(mount, point=Path(f"{process}/root{mount.point}")))
-            file_systems.flush_device(device, number)
-            file_systems.forget_end(number)  # this computer itself did not use the disk
+            if not file_systems.is_released(device):
+                with machine_disk.opened(device) as top:
+                    file_systems.shut_down_at(top)
+            file_systems.flush_device(device, file_systems.device_number(device))
 
 
 def _run(*words: str) -> str:

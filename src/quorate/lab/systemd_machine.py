@@ -1,8 +1,8 @@
 """Run a real systemd as the first process of a lab machine, on a disk of its own.
 
-The disk is a file in the folder of the machine, and stays when the machine loses power. The machine sees the files of
-this computer below the files on its disk (an overlay), so all programs of this computer exist on the machine, too. The
-machine can change and install everything without any effect on this computer.
+The machine sees the files of this computer below the files on its disk (`lab.machine_disk`, with an overlay). So all
+programs of this computer exist on the machine, too. The machine can change and install everything without any effect on
+this computer.
 
 The machine must not change the kernel of this computer. Therefore it can write only the network settings in /proc/sys,
 and nothing in /sys except its own control groups. A new machine has no services of this computer, only those that
@@ -20,11 +20,9 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from quorate.adapters.process import kernel
+from quorate.lab import machine_disk
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
 
-DISK_FILE: Final = "disk.img"
-DISK_BYTES: Final = 8 << 30
-"""The size of a machine's disk. The file grows only with the data that the machine writes."""
 SYSTEMD: Final = "/lib/systemd/systemd"
 UNIT: Final = "quorate.service"
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -41,18 +39,15 @@ def make_root(machine: str, folder: Path) -> Path:
 
     Call this function in the mount namespace of the machine, where /run is already empty.
     """
-    disk, root = Path("/run/lab/disk"), Path("/run/lab/root")
-    for made in (disk, root):
-        made.mkdir(parents=True)
-    new = not (folder / DISK_FILE).exists()
-    if new:
-        _make_disk(folder / DISK_FILE)
-    _mount("-o", "loop", str(folder / DISK_FILE), str(disk))
-    for part in ("files", "work"):
-        (disk / part).mkdir(exist_ok=True)
+    disk, root = machine_disk.POINT, Path("/run/lab/root")
+    machine_disk.mount(folder)
+    new = not (disk / "files").exists()
+    for made in (root, disk / "files", disk / "work"):
+        made.mkdir(exist_ok=True)
     _mount("-t", "overlay", "-o", f"lowerdir=/,upperdir={disk}/files,workdir={disk}/work", "overlay", str(root))
     if new:
         _install(machine, root)
+        machine_disk.sync()
     _mount_kernel_files(root)
     for path, place in ((folder.parent / SHARED_FOLDER, SHARED_POINT), (folder.parent / "administrator", "")):
         path.mkdir(exist_ok=True)
@@ -86,15 +81,6 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
     except subprocess.TimeoutExpired:
         return f"systemd has not started all units within {limit_s:.0f} s"
     return "" if done.returncode == 0 else done.stderr.strip()
-
-
-def _make_disk(file: Path) -> None:
-    """Make an empty disk. An interrupted attempt leaves no file with the name of the disk."""
-    unfinished = file.with_suffix(".new")
-    with unfinished.open("wb") as disk:
-        disk.truncate(DISK_BYTES)
-    _run("mkfs.ext4", "-q", "-m0", "-E", "nodiscard", str(unfinished))
-    unfinished.rename(file)
 
 
 def _install(machine: str, root: Path) -> None:
@@ -166,11 +152,4 @@ def _bind(path: Path, place: Path) -> None:
 
 
 def _mount(*words: str) -> None:
-    _run("mount", *words)
-
-
-def _run(*words: str) -> None:
-    """Run a program. Raises OSError with what the program has printed."""
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise OSError(f"{' '.join(words)}: {' '.join(done.stderr.split())}")
+    machine_disk.run("mount", *words)

@@ -73,6 +73,29 @@ def on_loopback(name: str, nodes: int, profile: str = PROFILE, *, console: bool 
         yield Lab.make(name, nodes, profile, namespaces=False, console=console)
 
 
+def seen_from_here(lab: Lab, machine: str | int, path: str = "/var/lib/quorate") -> Path:
+    """Return the path on this computer for a path on a machine in namespaces. It is valid until the machine is off."""
+    return Path(f"/proc/{lab.backend.execution_target(lab.machine(machine)).first_process}/root{path}")
+
+
+def sync_disk(lab: Lab, machine: str | int) -> None:
+    """Write what a test has prepared on a machine to its disk, so that a power loss keeps it."""
+    words = ("sync", "--file-system", "/" if lab.plan.systemd else "/var/lib/quorate")
+    backends.run(lab.backend, lab.machine(machine), words).check_returncode()
+
+
+@contextlib.contextmanager
+def state_folder(lab: Lab, machine: str | int) -> Iterator[Path]:
+    """Open /var/lib/quorate of a machine in namespaces, also if the machine is off. Changes survive a power loss."""
+    is_off = not lab.backend.is_on(lab.machine(machine))
+    if is_off:
+        lab.power_on(machine, None)
+    yield seen_from_here(lab, machine)
+    sync_disk(lab, machine)
+    if is_off:
+        lab.power_off(machine)
+
+
 def quorate(lab: Lab, number: int, *words: str) -> subprocess.CompletedProcess[str]:
     """Run `quorate ...` on a node."""
     return backends.run(lab.backend, lab.machine(number), (*PROGRAM, *words), limit_s=COMMAND_LIMIT_S, capture=True)

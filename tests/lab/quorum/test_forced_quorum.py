@@ -6,7 +6,7 @@ import json
 import time
 
 import pytest
-from real_nodes.made_labs import namespaced, voters_up
+from real_nodes.made_labs import namespaced, seen_from_here, voters_up
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
@@ -116,7 +116,7 @@ def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(t
     three.until("all three vote", lambda: three.all_vote(3), 60.0)
     three.until("nothing is forced any more", lambda: not is_said_to_be_forced(three), 20.0)
     for node in (2, 3):
-        kept = sorted(path.name for path in (lab.folder / f"node{node}/state/store").iterdir())
+        kept = sorted(path.name for path in (seen_from_here(lab, node) / "store").iterdir())
         assert kept == [f"node-{node}", f"node-{node}.retired-1"]
         assert "last-acknowledged" in three.cli(node, "group", "list")
 

@@ -10,7 +10,7 @@ import shutil
 from collections.abc import Iterator
 
 import pytest
-from real_nodes.made_labs import namespaced
+from real_nodes.made_labs import namespaced, seen_from_here
 
 from quorate.lab import backends
 from quorate.lab.plan import SHARED_FOLDER, LabError
@@ -65,7 +65,7 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
     assert "acknowledged-11" not in str(two.ask("group", "list"))
     two.lab.power_on(1, PROGRAM)
     two.until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
-    kept = next((two.lab.folder / "node1/state").glob("copy-r*.tar"))
+    kept = next(seen_from_here(two.lab, 1).glob("copy-r*.tar"))
     told = two.cli(1, "cluster", "restore", f"/var/lib/quorate/{kept.name}", "--preview", "--force")
     assert "acknowledged-11" in told
     two.until("its member does not overwrite its data", lambda: "store_member_ahead" in codes(two, 1), 60.0)
@@ -75,7 +75,7 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
 
 def until_copied(scenario: Scenario) -> None:
     """Wait until node1 has a copy of the acknowledged changes. It makes a copy at most every half minute."""
-    copy = scenario.lab.folder / "node1/state/copy.tar"
+    copy = seen_from_here(scenario.lab, 1) / "copy.tar"
 
     def has_it() -> bool:
         entries = read_archive(copy.read_bytes(), str(copy)).entries if copy.exists() else ()

@@ -49,6 +49,8 @@ def left_behind(folder: Path) -> list[str]:
             others = entry.name.isdigit() and int(entry.name) != os.getpid()
             if others and mark in (entry / "environ").read_bytes():
                 found.append(f"{entry.name}: {(entry / 'cmdline').read_bytes()!r}")
+    files = subprocess.check_output(("losetup", "--list", "--noheadings", "--output", "BACK-FILE"), text=True)
+    found += [file for file in files.splitlines() if file.startswith(f"{folder}/")]
     root = cgroup.find_root()
     assert root is not None
     return found + [str(group) for group in root.glob("quorate-lab-interrupted-*")]

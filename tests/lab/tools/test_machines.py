@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from real_nodes import stand_ins
+from real_nodes.made_labs import seen_from_here, sync_disk
 
 from quorate.lab import backends, cgroup
 from quorate.lab.backends import is_stopped
@@ -90,12 +91,6 @@ def inside(lab: Lab, machine: str | int, *words: str) -> subprocess.CompletedPro
     return backends.run(lab.backend, lab.machine(machine), words, capture=True)
 
 
-def seen_from_here(lab: Lab, number: int, path: str) -> Path:
-    """Return the path, outside the machine, of a file that the machine sees."""
-    pid = lab.backend.processes(lab.machine(number))[0]
-    return Path(f"/proc/{pid}/root{path}")
-
-
 def wait_until_there(path: Path) -> None:
     tick = threading.Event()
     for _ in range(1000):
@@ -133,10 +128,11 @@ def test_lab_machines_are_isolated_and_connected_by_three_networks(lab: Lab) -> 
 def test_each_lab_machine_has_its_own_folders_and_a_reboot_clears_only_run(lab: Lab) -> None:
     before = Path("/etc/quorate").exists()
     inside(lab, 1, "sh", "-c", "echo here >/etc/quorate/x; echo kept >/var/lib/quorate/x; echo gone >/run/quorate/x")
-    assert (lab.folder / "node1/etc/x").read_text() == "here\n"
+    assert seen_from_here(lab, 1, "/etc/quorate/x").read_text() == "here\n"
     assert Path("/etc/quorate").exists() == before
     assert not Path("/run/quorate/x").exists()
     assert inside(lab, 2, "cat", "/var/lib/quorate/x").returncode != 0
+    sync_disk(lab, 1)
     lab.power_off(1)
     power_on(lab, 1)
     assert inside(lab, 1, "cat", "/var/lib/quorate/x").stdout == "kept\n"
@@ -257,7 +253,7 @@ def wait_for_roles(lab: Lab, wanted: dict[str, int]) -> dict[str, list[int]]:
 def test_bring_up_creates_a_cluster_and_joins_and_starts_every_node(lab: Lab) -> None:
     said: list[str] = []
     lab.recipe(said.append, (sys.executable, "-m", "quorate_stand_in")).bring_up()
-    calls = [(lab.folder / f"node{number}/state/calls").read_text().splitlines() for number in (1, 2, 3)]
+    calls = [(seen_from_here(lab, number) / "calls").read_text().splitlines() for number in (1, 2, 3)]
     assert calls[0][0] == (
         "cluster create --name test --profile fast --client-network client=10.77.9.1/24"
         " --node-name node1 --network a=10.77.1.1/24 --network b=10.77.2.1/24"
@@ -269,7 +265,7 @@ def test_bring_up_creates_a_cluster_and_joins_and_starts_every_node(lab: Lab) ->
 
 
 def test_refused_join_reports_the_reason(lab: Lab) -> None:
-    (lab.folder / "node2/state/refuse").touch()
+    (seen_from_here(lab, 2) / "refuse").touch()
     recipe = lab.recipe(lambda _: None, (sys.executable, "-m", "quorate_stand_in"))
     with pytest.raises(LabError, match="node join failed on node2: this token was used before"):
         recipe.join(lab.machine(2), "OLD")

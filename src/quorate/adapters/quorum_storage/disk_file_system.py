@@ -8,7 +8,6 @@ mount in use, and no other mount namespace gets a copy of it.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import os
 from pathlib import Path
@@ -19,11 +18,6 @@ from quorate.adapters.disk_ids import read_tag
 from quorate.model.problems import Problem, error
 
 PROGRESS_FILE: Final = "quorate-progress"
-
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
-_FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # the numbers of these system calls on x86, ARM, POWER, s390 and RISC-V
-_CLOEXEC, _SET_STRING, _CREATE = 1, 1, 6
-_NOSUID_NODEV_NOEXEC_NOATIME: Final = 0x1E
 
 
 class DiskFileSystem:
@@ -56,7 +50,7 @@ class DiskFileSystem:
         kind = self._kind()
         if kind not in file_systems.CAN_BE_SHUT_DOWN:
             raise OSError(f"{self._device} has {kind or 'no file system'}, but needs ext4 or XFS")
-        self.descriptors = (_mount(self._device, kind),)
+        self.descriptors = (file_systems.mount_without_point(self._device, kind),)
         return str(self._root())
 
     def detach(self, *, may_write: bool) -> None:
@@ -99,22 +93,3 @@ class DiskFileSystem:
 
     def _mount_points(self) -> str:
         return ", ".join(str(mount.point) for mount in file_systems.mounts_of(file_systems.real_path(self._device)))
-
-
-def _mount(device: str, kind: str) -> int:
-    """Mount a file system without a mount point, and return the descriptor of the mount. Raises OSError."""
-
-    def call(*arguments: int | bytes | None) -> int:
-        result = int(_LIBC.syscall(*(ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)))
-        if result < 0:
-            number = ctypes.get_errno()
-            raise OSError(number, f"{device} cannot be mounted: {os.strerror(number)}")
-        return result
-
-    settings = call(_FSOPEN, kind.encode(), _CLOEXEC)
-    try:
-        call(_FSCONFIG, settings, _SET_STRING, b"source", os.fsencode(device), 0)
-        call(_FSCONFIG, settings, _CREATE, None, None, 0)
-        return call(_FSMOUNT, settings, _CLOEXEC, _NOSUID_NODEV_NOEXEC_NOATIME)
-    finally:
-        os.close(settings)

@@ -150,6 +150,8 @@ def status(name: str, as_json: bool) -> None:
 def power_off(name: str, node: str) -> None:
     r"""Switch a node off, as if its power cable was pulled.
 
+    In a lab with namespaces, the node loses the data that it has not synced to its disk.
+
     \b
     Example:
       quorate lab power-off 2

@@ -281,7 +281,8 @@ def check_replicas(
         scenario = Scenario(lab, lambda _: None)
         scenario.bring_up()
         for machine in lab.plan.node_machines if file is not None else ():
-            words = ("install", "-D", "--mode=644", str(file), f"/etc/quorate/types/{manifest.name}.py")
+            script = 'install -D --mode=644 "$1" "$2" && sync --file-system "$2"'
+            words = ("sh", "-c", script, "sh", str(file), f"/etc/quorate/types/{manifest.name}.py")
             backends.run(lab.backend, machine, words, capture=True).check_returncode()
         address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
         # After a complete stop, the group must not wait for a node that the check has switched off (decision 0083).

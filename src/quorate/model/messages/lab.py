@@ -138,8 +138,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "machine_not_started": Message(
         "{machine} cannot be started: {problem}",
-        cause="The first process of the machine could not create its namespaces or mount its folders.",
-        remedy="check that the kernel allows network, mount and process namespaces",
+        cause="The first process of the machine could not create its namespaces or mount its disk.",
+        remedy="check that the kernel allows namespaces and loop devices, and that mkfs.ext4 is installed",
     ),
     "machine_off": Message(
         "{machine} is switched off",

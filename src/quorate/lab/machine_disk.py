@@ -1,0 +1,111 @@
+"""Give each machine of a lab a disk that loses what was not synced when the machine loses power (decision 0229).
+
+The disk is ext4 in a file, on a loop device. Only the mount namespace of the machine has the mount, so no other lab
+gets a copy of it. The kernel removes the mount and the device when the last process of the machine has ended.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters import file_systems
+
+FILE: Final = "disk.img"
+SIZE_BYTES: Final = 8 << 30
+"""The size of a disk. Its file grows only with the data that the machine writes."""
+POINT: Final = Path("/run/lab/disk")
+OPTIONS: Final = (
+    "loop",
+    "barrier=0",  # data are safe when they have reached the file; `fsync` need not wait for this computer's disk
+    "commit=3600",  # new names reach the disk with the next `fsync`, and not after 5 s
+    "noauto_da_alloc",  # a rename does not write the file's data, as on XFS
+    "noinit_itable",  # a new file contains only zeros already
+)
+RELEASE_LIMIT_S: Final = 10.0
+
+
+def mount(folder: Path) -> None:
+    """Mount the disk of the machine with this folder on `POINT`. Make the disk if there is none. Raises OSError.
+
+    Call this function in the mount namespace of the machine, where /run is already empty.
+    """
+    file = folder / FILE
+    if not file.exists():
+        _make(file)
+    # `mount` would use the former device again, with a file system that is shut down.
+    deadline_s = time.monotonic() + RELEASE_LIMIT_S
+    while devices := _devices(file):
+        if time.monotonic() >= deadline_s:
+            raise OSError(f"a program outside the machine still uses its disk {devices[0]}")
+        time.sleep(0.01)
+    POINT.mkdir(parents=True)
+    run("mount", "-t", "ext4", "-o", ",".join(OPTIONS), str(file), str(POINT))
+
+
+def sync() -> None:
+    """Write everything to the disk that `mount` has mounted. Raises OSError."""
+    run("sync", "--file-system", str(POINT))
+
+
+@contextlib.contextmanager
+def losing_power(folder: Path, first_process: int) -> Iterator[None]:
+    """Drop all data that the machine has not synced, after this context has killed its processes. Raises OSError.
+
+    The end of the machine would unmount its file systems, and that writes everything. So they stay open until the disk
+    is shut down. No process sees the shutdown, so none can take a dropped write for a success.
+    """
+    with contextlib.ExitStack() as held:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just ended by itself
+            held.callback(os.close, os.open(f"/proc/{first_process}/root", os.O_PATH | os.O_CLOEXEC))
+        disks = []
+        for device in _devices(folder / FILE):
+            # While the device is open, no other lab can get it.
+            held.callback(os.close, os.open(device, os.O_RDONLY | os.O_CLOEXEC))
+            if device in _devices(folder / FILE):
+                disks.append(held.enter_context(opened(device)))
+        yield
+        for disk in disks:
+            file_systems.shut_down_at(disk)
+
+
+@contextlib.contextmanager
+def opened(device: str) -> Iterator[int]:
+    """Open the top folder of the ext4 on a device, wherever a machine has mounted it. Raises OSError."""
+    with contextlib.ExitStack() as held:
+        held.callback(os.close, mounted := file_systems.mount_without_point(device, "ext4"))
+        held.callback(os.close, top := os.open(".", os.O_RDONLY | os.O_CLOEXEC, dir_fd=mounted))
+        yield top
+
+
+def run(*words: str) -> None:
+    """Run a program. Raises OSError with what the program has printed."""
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise OSError(f"{' '.join(words)}: {' '.join(done.stderr.split())}")
+
+
+def _make(file: Path) -> None:
+    """Make an empty disk. An interrupted attempt leaves no file with the name of the disk."""
+    unfinished = file.with_suffix(".new")
+    with unfinished.open("wb") as disk:
+        disk.truncate(SIZE_BYTES)
+    # These options keep mkfs from writing more than a few blocks.
+    little = ("-O", "sparse_super2,^resize_inode", "-E", "nodiscard,lazy_itable_init,lazy_journal_init,num_backup_sb=0")
+    run("mkfs.ext4", "-q", "-m0", *little, str(unfinished))
+    unfinished.rename(file)
+
+
+def _devices(file: Path) -> list[str]:
+    """Return the loop devices of a file."""
+    found, wanted = [], f"{file.resolve()}\n"
+    for device in Path("/sys/block").glob("loop*"):
+        with contextlib.suppress(OSError):  # the device is not in use
+            if (device / "loop/backing_file").read_text() == wanted:
+                found.append(f"/dev/{device.name}")
+    return found

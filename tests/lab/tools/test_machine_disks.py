@@ -1,0 +1,86 @@
+"""The disk of a lab machine loses what a real one loses, and ends with its machine (decision 0229)."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from real_nodes.under_watch import until
+
+from quorate.lab import backends
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.lab.shared_disks import SharedDisks, path
+
+pytestmark = pytest.mark.root
+
+WRITE = """
+echo old >changed; echo kept >synced; sync changed synced .
+echo lost >unsynced; echo lost >new; mv new renamed; sync .
+echo new >>changed; touch unnamed
+"""
+"""The names `unsynced` and `renamed` reach the disk, but not their data."""
+AFTERWARDS = "changed: old\nrenamed: \nsynced: kept\nunsynced: \n"
+READ = 'for file in *; do [ -d "$file" ] || echo "$file: $(cat "$file")"; done'
+
+
+@pytest.fixture
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(tmp_path / "lab"))
+    yield tmp_path / "lab"
+    clear(tmp_path / "lab")
+
+
+def shell(lab: Lab, script: str) -> str:
+    done = backends.run(lab.backend, lab.machine(1), ("sh", "-ec", script), limit_s=60.0, capture=True)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def loop_devices(folder: Path) -> list[str]:
+    listed = subprocess.check_output(("losetup", "--list", "--noheadings", "--output", "BACK-FILE"), text=True)
+    return [line for line in listed.splitlines() if line.startswith(f"{folder}/")]
+
+
+@pytest.mark.parametrize(
+    ("systemd", "place"),
+    [(False, "/var/lib/quorate"), pytest.param(True, "/srv/test", marks=pytest.mark.soak)],
+)
+def test_power_loss_keeps_synced_data_and_loses_the_rest(folder: Path, systemd: bool, place: str) -> None:
+    lab = Lab.make("disk", 1, "default", namespaces=True, systemd=systemd)
+    if systemd:  # its journal would sync the last name
+        shell(lab, "kill -STOP $(systemctl show --value -p MainPID systemd-journald)")
+    shell(lab, f"mkdir -p {place} /var/log/quorate; cd {place}; {WRITE} echo last >/var/log/quorate/test.log")
+    lab.power_off(1)
+    assert systemd or (folder / "node1/log/test.log").read_text() == "last\n"
+    lab.power_on(1, None)
+    assert shell(lab, f"cd {place}; {READ}") == AFTERWARDS
+
+
+def test_power_loss_drops_unsynced_data_of_a_shared_disk(folder: Path) -> None:
+    lab = Lab.make("disk", 1, "default", namespaces=True)
+    disks, mount = SharedDisks(lab, ["one"]), f"mount --mkdir -o commit=600 {path('one')} /run/one; cd /run/one"
+    disks.attach(1)
+    shell(lab, f"{mount}; {WRITE}")
+    disks.power_off(1)
+    lab.power_on(1, None)
+    disks.attach(1)
+    assert shell(lab, f"{mount}; {READ}") == AFTERWARDS
+    clear(folder)
+    until("no loop device is left", lambda: not loop_devices(folder))
+
+
+def test_disks_end_with_their_lab_although_a_later_lab_still_runs(
+    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    Lab.make("first", 1, "default", namespaces=True)
+    assert loop_devices(folder)
+    monkeypatch.setenv(FOLDER_ENVIRONMENT, str(tmp_path / "later"))
+    later = Lab.make("later", 1, "default", namespaces=True)
+    try:
+        clear(folder)
+        until("no loop device is left", lambda: not loop_devices(folder))
+    finally:
+        clear(later.folder)
