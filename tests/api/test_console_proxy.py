@@ -1,4 +1,4 @@
-"""The door through which browsers reach the console of a node."""
+"""The proxy through which browsers reach the console of a node."""
 
 from __future__ import annotations
 
@@ -32,16 +32,16 @@ async def console(tmp_path: Path) -> AsyncIterator[Path]:
     server.close()
 
 
-async def open_door(
+async def open_proxy(
     console: Path, user: int, start_console: Callable[[], None] = lambda: None
 ) -> tuple[ConsoleProxy, int]:
-    """Return a door that browsers can use, and its port."""
+    """Return a proxy that browsers can use, and its port."""
     paths = FilePaths(console.parent)
     make_pki(paths)
-    door = ConsoleProxy(console, user, start_console)
-    await door.listen(("127.0.0.1", 0), paths.pki / key_names.NODE, paths.pki / key_names.NODE_KEY)
-    (server,) = door._servers.values()
-    return door, server.sockets[0].getsockname()[1]
+    proxy = ConsoleProxy(console, user, start_console)
+    await proxy.listen(("127.0.0.1", 0), paths.pki / key_names.NODE, paths.pki / key_names.NODE_KEY)
+    (server,) = proxy._servers.values()
+    return proxy, server.sockets[0].getsockname()[1]
 
 
 async def browser(port: int) -> Connection:
@@ -63,7 +63,7 @@ async def answers(connection: Connection) -> bool:
 async def test_one_address_with_too_many_connections_loses_the_one_that_is_silent_for_the_longest_time(
     console: Path,
 ) -> None:
-    door, port = await open_door(console, os.geteuid())
+    proxy, port = await open_proxy(console, os.geteuid())
     silent, busy, *others = [await browser(port) for _ in range(MAX_FROM_ADDRESS)]
     for connection in (silent, *others, busy):
         assert await answers(connection)
@@ -73,15 +73,15 @@ async def test_one_address_with_too_many_connections_loses_the_one_that_is_silen
     assert not await answers(silent)
     for _, writer in (silent, busy, *others, further):
         writer.transport.abort()
-    await door.stop()
+    await proxy.stop()
 
 
 async def test_program_of_another_user_at_the_socket_gets_no_browser(console: Path) -> None:
-    door, port = await open_door(console, os.geteuid() + 1)
+    proxy, port = await open_proxy(console, os.geteuid() + 1)
     connection = await browser(port)
     assert not await answers(connection)
     connection[1].transport.abort()
-    await door.stop()
+    await proxy.stop()
 
 
 async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path) -> None:
@@ -90,7 +90,7 @@ async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path)
     def start() -> None:
         started.append(asyncio.create_task(asyncio.start_unix_server(echo, tmp_path / "console.sock")))
 
-    door, port = await open_door(tmp_path / "console.sock", os.geteuid(), start)
+    proxy, port = await open_proxy(tmp_path / "console.sock", os.geteuid(), start)
     connection = await browser(port)
     assert await answers(connection)
     another = await browser(port)
@@ -98,18 +98,18 @@ async def test_first_browser_starts_the_console_and_waits_for_it(tmp_path: Path)
     assert len(started) == 1
     for _, writer in (connection, another):
         writer.transport.abort()
-    await door.stop()
+    await proxy.stop()
     (await started[0]).close()
 
 
-async def test_door_knows_if_the_console_did_not_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_proxy_knows_if_the_console_did_not_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("quorate.api.listeners.console_proxy.START_LIMIT_S", 0.0)
-    door, port = await open_door(tmp_path / "console.sock", os.geteuid())
+    proxy, port = await open_proxy(tmp_path / "console.sock", os.geteuid())
     first = await browser(port)
-    assert (await answers(first), door.start_has_failed) == (False, True)
+    assert (await answers(first), proxy.start_has_failed) == (False, True)
     async with await asyncio.start_unix_server(echo, tmp_path / "console.sock"):
         second = await browser(port)
-        assert (await answers(second), door.start_has_failed) == (True, False)
+        assert (await answers(second), proxy.start_has_failed) == (True, False)
         for _, writer in (first, second):
             writer.transport.abort()
-        await door.stop()
+        await proxy.stop()

@@ -1,4 +1,4 @@
-"""Connections to the REST server: limits for strangers, addresses that are in use, and the stop of the server."""
+"""Connections to the REST server: limits for unidentified callers, addresses in use, and the stop of the server."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(identity, "STRANGER_LIMIT_S", 0.1)
+    monkeypatch.setattr(identity, "UNIDENTIFIED_LIMIT_S", 0.1)
     known, unknown = (ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA) for _ in range(2))
     known.load_cert_chain(rest.root / "viewer" / "client.pem", rest.root / "viewer" / "client.key")
     viewer, viewers = await asyncio.open_connection("127.0.0.1", rest.port, ssl=known)
@@ -81,11 +81,11 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a service."""
     tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA)
-    door, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
+    proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = rest.port if listener == "API" else free.getsockname()[1]
     if listener == "console":
-        await door.listen(("127.0.0.1", port), paths.certificate, paths.key)
+        await proxy.listen(("127.0.0.1", port), paths.certificate, paths.key)
 
     def visit(times: int) -> None:
         for number in range(times):
@@ -109,7 +109,7 @@ async def test_memory_of_closed_connections_is_freed_without_the_garbage_collect
     finally:
         tracemalloc.stop()
         gc.enable()
-        await door.stop()
+        await proxy.stop()
 
 
 def open_files() -> int:

@@ -12,10 +12,10 @@ FILES: Final = [
     *(path for folder in ("src", "tests", "bench", "docs") for path in (ROOT / folder).rglob("*.*")),
 ]
 RETIRED: Final = {
-    *("aftermath", "befall", "blindly", "bury", "chronicle", "desk", "dues", "essence", "foresight", "forgiving"),
-    *("forsworn", "founding", "happening", "heed", "heeded", "heedless", "homeless", "injure", "injured", "oath"),
-    *("oaths", "occasion", "owed", "pictured", "pursuit", "retiring", "soundness", "spared", "swear", "swore"),
-    *("sworn", "tangle", "telling", "unheard", "untold", "verdict", "whys", "wish", "wished"),
+    *("aftermath", "befall", "blindly", "bury", "chronicle", "desk", "door", "dues", "essence", "foresight"),
+    *("forgiving", "forsworn", "founding", "happening", "heed", "heeded", "heedless", "homeless", "injure"),
+    *("injured", "oath", "oaths", "occasion", "owed", "pictured", "pursuit", "retiring", "soundness", "spared"),
+    *("swear", "swore", "sworn", "tangle", "telling", "unheard", "untold", "verdict", "whys", "wish", "wished"),
 }
 """Whole words, also within names: `OldChronicle` and `old_chronicle` contain "chronicle"."""
 REPLACED: Final = {
@@ -26,6 +26,7 @@ REPLACED: Final = {
     "membership record": "member record",
     "placeholder member": "temporary member",
     "quorum process": "storage process",
+    "ways out": "remedies",
 }
 """Former terms, each with the term of the glossary for the same idea. Each idea has one term."""
 WORD: Final = r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])"

@@ -236,7 +236,7 @@ async def test_change_that_cannot_be_taken_back_needs_the_name(browser: Browser)
     assert 3 in browser.world.view.nodes
 
 
-async def test_way_of_the_quorum_is_chosen_with_its_place(browser: Browser) -> None:
+async def test_quorum_model_is_chosen_with_its_place(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     assert "the failure of 1 node" in (await browser.http.get("/make/quorum")).text

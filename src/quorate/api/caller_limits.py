@@ -38,7 +38,7 @@ LOOP_SHARE: Final = 0.2
 BURST_S: Final = 0.5
 """How far a caller can be ahead of this share before a request waits, in seconds."""
 _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
-"""Strangers are limited by their connections. A limit for all of them together would keep new nodes out."""
+"""Unidentified callers are limited by their connections. A limit for all of them together would keep new nodes out."""
 
 
 class _Share:

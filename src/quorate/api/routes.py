@@ -60,6 +60,7 @@ from quorate.control.history import incident_notes, past_changes
 from quorate.control.nodes import drills, join_tokens, operations, rebuild_member, upgrade_node
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.nodes import properties as node_properties
+from quorate.control.nodes.quarantine import clear_quarantine
 from quorate.control.queries import explain, forecast, incidents, job_runs, objects, places, quorum, status
 from quorate.control.queries import networks as network_views
 from quorate.model.base import LocalValue, Value
@@ -240,7 +241,7 @@ _SINGLE_ROUTES: Final = (
         "/v1/nodes/{name}/upgrade",
         change_by(upgrade_node.upgrade_node, lambda view, done: upgrade_node.node_upgraded(node_of(view, done))),
     ),
-    _operator_route("/v1/nodes/{name}/clear-quarantine", change_by(nodes.clear_quarantine)),
+    _operator_route("/v1/nodes/{name}/clear-quarantine", change_by(clear_quarantine)),
     _operator_route("/v1/nodes/{name}/confirm-off", node_handlers.confirm_off),
     _administrator_route("POST", "/v1/nodes/{name}/rename", change_by(nodes.rename_node)),
     _administrator_route(

@@ -116,7 +116,7 @@ class Console:
                 Route("/make/node", self._page(changing.add_node), methods=["GET"]),
                 Route("/make/node", self._page(changing.add_node, changes=True), methods=["POST"]),
                 *self._dialog("/make/quorum", changing.make_quorum),
-                *self._dialog("/make/quorum/{way}", changing.make_quorum),
+                *self._dialog("/make/quorum/{choice}", changing.make_quorum),
                 *self._dialog("/sessions/{id}/end", changing.end_session),
                 *self._dialog("/tokens/{id}/revoke", changing.revoke_token),
                 *self._dialog("/several/{verb}", changing.act_on_several),
@@ -173,67 +173,69 @@ class Console:
 
     async def _overview(self, request: Request, session: str) -> Response:
         del request
-        frame = await self._screen.frame(session)
-        names = offline_by_request(frame.status)
+        summary = await self._screen.summary(session)
+        names = offline_by_request(summary.status)
 
         async def history(**query: str) -> PastChanges:
-            return await or_no_changes(self._views.read(session, frame.me, "/v1/history", PastChanges, **query))
+            return await or_no_changes(self._views.read(session, summary.me, "/v1/history", PastChanges, **query))
 
         changes, *found = await asyncio.gather(history(limit="6"), *(history(object=name) for name in names))
         last = (
-            await self._views.read(session, frame.me, "/v1/incidents/last", IncidentView) if frame.incidents else None
+            await self._views.read(session, summary.me, "/v1/incidents/last", IncidentView)
+            if summary.incidents
+            else None
         )
-        content = overview(frame, last, changes, dict(zip(names, found, strict=True)))
-        return self._screen.show("overview.html", session, frame, "overview", content=content)
+        content = overview(summary, last, changes, dict(zip(names, found, strict=True)))
+        return self._screen.show("overview.html", session, summary, "overview", content=content)
 
     async def _groups(self, request: Request, session: str) -> Response:
-        frame, asked = await self._screen.frame(session), request.query_params
-        places = await self._views.read(session, frame.me, "/v1/places", PlacesList) if has_columns(frame) else None
-        content = group_rows(frame, places, asked.get("q", ""), asked.get("show", ""), asked.get(AFTER, ""))
+        summary, asked = await self._screen.summary(session), request.query_params
+        places = await self._views.read(session, summary.me, "/v1/places", PlacesList) if has_columns(summary) else None
+        content = group_rows(summary, places, asked.get("q", ""), asked.get("show", ""), asked.get(AFTER, ""))
         links = page_links("/groups", asked.multi_items(), content.last)
-        return self._screen.show("groups.html", session, frame, "groups", content=content, links=links)
+        return self._screen.show("groups.html", session, summary, "groups", content=content, links=links)
 
     async def _group(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]
         path = f"/v1/groups/{quote(name)}"
-        frame, group, found, dependencies, changes, incidents = await asyncio.gather(
-            self._screen.frame(session),
+        summary, group, found, dependencies, changes, incidents = await asyncio.gather(
+            self._screen.summary(session),
             self._service.read(session, path, GroupView),
             self._service.read(session, f"{path}/explanation", GroupExplanation),
             self._service.read(session, f"{path}/dependencies", GroupDependencies),
             self._service.history(session, limit="6", object=name),
             self._service.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
         )
-        content = group_page(frame, group, found, dependencies, changes, incidents)
-        month = await self._health.this_month(session, frame.me, group.name)
-        return self._screen.show("group.html", session, frame, "groups", content=content, month=month)
+        content = group_page(summary, group, found, dependencies, changes, incidents)
+        month = await self._health.this_month(session, summary.me, group.name)
+        return self._screen.show("group.html", session, summary, "groups", content=content, month=month)
 
     async def _resource(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]
         path = f"/v1/resources/{quote(name)}"
-        frame, resource, found, impact, changes = await asyncio.gather(
-            self._screen.frame(session),
+        summary, resource, found, impact, changes = await asyncio.gather(
+            self._screen.summary(session),
             self._service.read(session, path, ResourceView),
             self._service.read(session, f"{path}/explanation", ResourceExplanation),
             self._service.read(session, f"{path}/impact", ImpactView),
             self._service.history(session, limit="6", object=name),
         )
-        content = resource_page(frame, resource, found, impact, changes)
-        return self._screen.show("resource.html", session, frame, "groups", content=content)
+        content = resource_page(summary, resource, found, impact, changes)
+        return self._screen.show("resource.html", session, summary, "groups", content=content)
 
     async def _find(self, request: Request, session: str) -> Response:
-        frame, text = await self._screen.frame(session), request.query_params.get("q", "")
-        found = find(frame.status, text)
+        summary, text = await self._screen.summary(session), request.query_params.get("q", "")
+        found = find(summary.status, text)
         exact = [one for one in found if one.name.casefold() == text.strip().casefold()]
-        if path := find_act(frame.status, text) or (exact[0].link if len(exact) == 1 else find_page(text)):
+        if path := find_act(summary.status, text) or (exact[0].link if len(exact) == 1 else find_page(text)):
             return RedirectResponse(path, 303)
-        owner, wanted = owner_of_settings(frame.status, text)
+        owner, wanted = owner_of_settings(summary.status, text)
         kind, name = (owner.kind.removesuffix("s"), owner.name) if owner is not None else ("cluster", "")
         settings = find_settings(await self._changing.settings_of(session, kind, name), wanted)
         return self._screen.show(
             "find.html",
             session,
-            frame,
+            summary,
             "",
             content=found,
             text=text,
@@ -244,38 +246,38 @@ class Console:
 
     async def _settings(self, request: Request, session: str) -> Response:
         """Show the settings of an object. The page of the cluster also has people, tokens, devices and backups."""
-        frame, (kind, name, found) = await asyncio.gather(
-            self._screen.frame(session), self._changing.properties(request, session)
+        summary, (kind, name, found) = await asyncio.gather(
+            self._screen.summary(session), self._changing.properties(request, session)
         )
         here = f"/settings/{kind}/{quote(name) or 'all'}"
         more = None if kind != "cluster" else await cluster_settings(self._service, session)
-        return self._screen.show("settings.html", session, frame, "", content=found, name=name, here=here, more=more)
+        return self._screen.show("settings.html", session, summary, "", content=found, name=name, here=here, more=more)
 
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
-        frame = await self._screen.frame(session)
-        return self._screen.show("nodes.html", session, frame, "nodes", content=node_rows(frame))
+        summary = await self._screen.summary(session)
+        return self._screen.show("nodes.html", session, summary, "nodes", content=node_rows(summary))
 
     async def _node(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]
         path = f"/v1/nodes/{quote(name)}"
-        frame, node, found, interfaces, devices, changes = await asyncio.gather(
-            self._screen.frame(session),
+        summary, node, found, interfaces, devices, changes = await asyncio.gather(
+            self._screen.summary(session),
             self._service.read(session, path, NodeView),
             self._service.read(session, f"{path}/explanation", NodeExplanation),
             self._service.read(session, "/v1/interfaces", InterfaceList),
             self._service.read(session, "/v1/fence", FenceDeviceList),
             self._service.history(session, limit="6", object=name),
         )
-        content = node_page(frame, node, found, interfaces, devices, changes)
-        return self._screen.show("node.html", session, frame, "nodes", content=content)
+        content = node_page(summary, node, found, interfaces, devices, changes)
+        return self._screen.show("node.html", session, summary, "nodes", content=content)
 
     async def _changes(self, request: Request, session: str) -> Response:
         asked = request.query_params
         about = asked.get("object", "")
         query = {name: value for name in ("object", AFTER) if (value := asked.get(name))}
-        frame, changes = await asyncio.gather(
-            self._screen.frame(session),
+        summary, changes = await asyncio.gather(
+            self._screen.summary(session),
             self._service.history(session, limit=str(MOST_ROWS + 1), **query),
         )
         page = changes.changes[:MOST_ROWS]  # one more change says that another page follows
@@ -283,36 +285,36 @@ class Console:
         return self._screen.show(
             "changes.html",
             session,
-            frame,
+            summary,
             "changes",
-            content=tuple(change_line(frame.clock, change) for change in page),
+            content=tuple(change_line(summary.clock, change) for change in page),
             total=changes.total,
             about=about,
             links=page_links("/changes", asked.multi_items(), last),
         )
 
     async def _networks(self, request: Request, session: str) -> Response:
-        frame, paths = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, "/v1/paths", PathMatrix)
+        summary, paths = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, "/v1/paths", PathMatrix)
         )
-        content = networks_page(frame, paths, request.query_params)
-        return self._screen.show("networks.html", session, frame, "networks", content=content)
+        content = networks_page(summary, paths, request.query_params)
+        return self._screen.show("networks.html", session, summary, "networks", content=content)
 
     async def _quorum(self, request: Request, session: str) -> Response:
         without = request.query_params.getlist("without")
-        frame, found = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, "/v1/quorum", QuorumView)
+        summary, found = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, "/v1/quorum", QuorumView)
         )
         asked = (
             await self._service.read(session, "/v1/quorum/would-hold", LossAnswer, without=",".join(without))
             if without
             else None
         )
-        return self._screen.show("quorum.html", session, frame, "quorum", content=quorum_page(found, asked))
+        return self._screen.show("quorum.html", session, summary, "quorum", content=quorum_page(found, asked))
 
     async def _incidents(self, request: Request, session: str) -> Response:
         del request
-        return self._screen.show("incidents.html", session, await self._screen.frame(session), "incidents")
+        return self._screen.show("incidents.html", session, await self._screen.summary(session), "incidents")
 
     async def _incident(self, request: Request, session: str) -> Response:
         return await self._changing.note(request, session, {})
@@ -326,11 +328,11 @@ class Console:
 
     async def _past_change(self, request: Request, session: str) -> Response:
         path = f"/v1/history/{quote(request.path_params['id'])}"
-        frame, found = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, path, PastChangeView)
+        summary, found = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, path, PastChangeView)
         )
         return self._screen.show(
-            "past-change.html", session, frame, "changes", content=found, undo=undo_path(frame, found)
+            "past-change.html", session, summary, "changes", content=found, undo=undo_path(summary, found)
         )
 
     async def _follow(self, request: Request, session: str) -> Response:
@@ -340,8 +342,8 @@ class Console:
 
     async def _more(self, request: Request, session: str) -> Response:
         del request
-        return self._screen.show("more.html", session, await self._screen.frame(session), "more")
+        return self._screen.show("more.html", session, await self._screen.summary(session), "more")
 
     async def _keys(self, request: Request, session: str) -> Response:
         del request
-        return self._screen.show("keys.html", session, await self._screen.frame(session), "more")
+        return self._screen.show("keys.html", session, await self._screen.summary(session), "more")

@@ -40,52 +40,52 @@ class Changing:
 
     async def change_setting(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of new values of one setting or of all settings, or set them."""
-        frame, (kind, name, found) = await asyncio.gather(
-            self._screen.frame(session), self.properties(request, session)
+        summary, (kind, name, found) = await asyncio.gather(
+            self._screen.summary(session), self.properties(request, session)
         )
         asked = request.path_params["property"]
         known = [one for one in found if one.name in asked.split(",") or (asked == SEVERAL and not one.read_only)]
         if not known:
             return self.unknown_page(request)
         dialog = settings_dialog(request.url.path, kind, name, known, form)
-        return await self._dialogs.answer(session, frame, dialog, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
 
     async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of reverting a past change, or revert it."""
         path = f"/v1/history/{quote(request.path_params['id'])}"
-        frame, past = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, path, PastChangeView)
+        summary, past = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, path, PastChangeView)
         )
-        return await self._dialogs.answer(session, frame, revert_dialog(request.url.path, past, form), form)
+        return await self._dialogs.answer(session, summary, revert_dialog(request.url.path, past, form), form)
 
     async def act_on_several(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of an action on several groups, or carry it out."""
-        frame = await self._screen.frame(session)
+        summary = await self._screen.summary(session)
         selected = request.query_params.getlist("group")  # the list of groups names each one separately
         form = {**form, "group": ",".join(selected) or form.get("group", "")}
-        dialog = several_dialog(request.url.path, request.path_params["verb"], frame, form)
+        dialog = several_dialog(request.url.path, request.path_params["verb"], summary, form)
         if dialog is None:
             return RedirectResponse("/groups", 303)  # no group is selected
-        return await self._dialogs.answer(session, frame, dialog, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
 
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of a new resource in a group, or create it."""
-        frame, types = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, "/v1/resource-types", TypeList)
+        summary, types = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, "/v1/resource-types", TypeList)
         )
         chosen = await self._type(session, form.get("type", "").strip())
         dialog = new_resource_dialog(request.url.path, request.path_params["group"], types.types, chosen, form)
-        return await self._dialogs.answer(session, frame, dialog, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
 
     async def change_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of new settings of a resource, or set them."""
         name = request.path_params["name"]
-        frame, resource = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, f"/v1/resources/{quote(name)}", ResourceView)
+        summary, resource = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, f"/v1/resources/{quote(name)}", ResourceView)
         )
         chosen = await self._type(session, resource.type)
         dialog = change_resource_dialog(request.url.path, resource, chosen, form)
-        return await self._dialogs.answer(session, frame, dialog, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
         """Return a resource type. Return None if there is no such type here; the dialog then says what is wrong."""
@@ -107,11 +107,11 @@ class Changing:
 
     async def begin_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show what a drill would do, or begin it."""
-        frame = await self._screen.frame(session)
-        dialog = drill_dialog(request.url.path, request.path_params["kind"], frame, form)
+        summary = await self._screen.summary(session)
+        dialog = drill_dialog(request.url.path, request.path_params["kind"], summary, form)
         if dialog is None:
             return self.unknown_page(request)
-        return await self._dialogs.answer(session, frame, dialog, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
 
     async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show what it does to stop a drill, or stop it."""
@@ -122,16 +122,16 @@ class Changing:
     async def add_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for a new receiver of alerts, or create the receiver."""
         dialog = new_receiver_dialog(request.url.path, form)
-        return await self._dialogs.answer(session, await self._screen.frame(session), dialog, form)
+        return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
     async def change_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that changes a receiver of alerts, or change the receiver."""
         path = f"/v1/alert-receivers/{quote(request.path_params['id'], safe='')}"
-        frame, receiver = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, path, AlertReceiverView)
+        summary, receiver = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, path, AlertReceiverView)
         )
         return await self._dialogs.answer(
-            session, frame, change_receiver_dialog(request.url.path, path, receiver, form), form
+            session, summary, change_receiver_dialog(request.url.path, path, receiver, form), form
         )
 
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -162,31 +162,31 @@ class Changing:
             section="",
             role="administrator",
         )
-        return await self._dialogs.answer(session, await self._screen.frame(session), dialog, form)
+        return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
     async def make_service(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the assistant that makes a service highly available."""
         del request
-        return await self._wizards.make_service(session, await self._screen.frame(session), form)
+        return await self._wizards.make_service(session, await self._screen.summary(session), form)
 
     async def make_quorum(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the assistant that sets the quorum."""
-        frame, way = await self._screen.frame(session), request.path_params.get("way", "")
-        answer = await self._wizards.choose_quorum(session, frame, request.url.path, way, form)
+        summary, choice = await self._screen.summary(session), request.path_params.get("choice", "")
+        answer = await self._wizards.choose_quorum(session, summary, request.url.path, choice, form)
         return answer or self.unknown_page(request)
 
     async def add_node(self, request: Request, session: str) -> Response:
         """Show how a node joins."""
-        frame = await self._screen.frame(session)
-        return await self._wizards.add_node(session, frame, wants_token=request.method == "POST")
+        summary = await self._screen.summary(session)
+        return await self._wizards.add_node(session, summary, wants_token=request.method == "POST")
 
     async def act(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of an action on an object, or carry it out."""
-        given, frame = request.path_params, await self._screen.frame(session)
-        dialog = act_dialog(request.url.path, given["kind"], given["name"], given["verb"], frame, form)
+        given, summary = request.path_params, await self._screen.summary(session)
+        dialog = act_dialog(request.url.path, given["kind"], given["name"], given["verb"], summary, form)
         if dialog is None:
             return self.unknown_page(request)
-        return await self._dialogs.answer(session, frame, dialog, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
 
     async def note(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show an incident, or add a note to it. If the note is refused, the page keeps its text."""
@@ -198,14 +198,14 @@ class Changing:
                 return RedirectResponse(path.removeprefix("/v1"), 303)
             except NotDone as refused:
                 problems = refused.problems
-        frame, found, changes = await asyncio.gather(
-            self._screen.frame(session),
+        summary, found, changes = await asyncio.gather(
+            self._screen.summary(session),
             self._service.read(session, path, IncidentView),
             self._service.history(session, limit="200"),
         )
-        content = incident_page(frame, found, changes)
+        content = incident_page(summary, found, changes)
         return self._screen.show(
-            "incident.html", session, frame, "incidents", content=content, text=text, problems=problems
+            "incident.html", session, summary, "incidents", content=content, text=text, problems=problems
         )
 
     async def properties(self, request: Request, session: str) -> tuple[str, str, tuple[PropertyView, ...]]:

@@ -21,7 +21,7 @@ from quorate.model.change_id import RANDOM_BYTES, make_change_id
 from quorate.model.history import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.output.actions import consequences
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
 from quorate.web.pages.dialog import SETTING, Dialog
@@ -36,9 +36,11 @@ ROLES: Final = ("viewer", "operator", "administrator")
 
 
 class Show(Protocol):
-    """Renders a template in the frame of the page."""
+    """Renders a template in the layout of the console."""
 
-    def __call__(self, template: str, session: str, frame: Frame, section: str, /, **values: object) -> Response:
+    def __call__(
+        self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object
+    ) -> Response:
         """Return the page."""
         ...
 
@@ -49,7 +51,7 @@ class Dialogs:
     def __init__(self, service: Service, show: Show, results: Results, wait_s: float) -> None:
         self._service, self._show, self._results, self._wait_s = service, show, results, wait_s
 
-    async def answer(self, session: str, frame: Frame, dialog: Dialog, form: Mapping[str, str]) -> Response:
+    async def answer(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
         """Show the dialog, or make its change if the person wants that and has seen the consequences."""
         problems, has_changed = tuple[Problem, ...](), False
         query = {**dialog.query, "reason": form.get("reason", "")}
@@ -58,7 +60,7 @@ class Dialogs:
                 problems = (error("name_not_typed", where="typed_name", name=dialog.typed_name),)
             else:
                 try:
-                    await self._make(session, frame.me.time_s, dialog, seen=form.get("seen") or "none", query=query)
+                    await self._make(session, summary.me.time_s, dialog, seen=form.get("seen") or "none", query=query)
                 except NotDone as refused:
                     has_changed = any(problem.code == "preview_outdated" for problem in refused.problems)
                     problems = () if has_changed else refused.problems
@@ -69,9 +71,9 @@ class Dialogs:
             answer = await self._ask(session, dialog, query)
             preview, warnings = answer.preview, answer.warnings
         except NotDone as refused:
-            if _may(frame, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
+            if _may(summary, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
                 problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
-        return self._page(session, frame, dialog, form, preview, problems, warnings, has_changed=has_changed)
+        return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
     async def _ask(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
         """Return the preview of the change. Raises NotDone with everything that is wrong.
@@ -128,7 +130,7 @@ class Dialogs:
     def _page(
         self,
         session: str,
-        frame: Frame,
+        summary: ClusterSummary,
         dialog: Dialog,
         form: Mapping[str, str],
         preview: Preview | None,
@@ -142,16 +144,16 @@ class Dialogs:
         typed = ("reason", "typed_name", *(one.name for one in dialog.fields if not one.values))
         is_first = form.get("do") != "it" and not any(form.get(name) for name in typed)
         at_field = {where: problem for problem in reversed(problems) if (where := _field_of(problem, names))}
-        found, store = None, frame.status.store
+        found, store = None, summary.status.store
         if preview is not None:
-            found = consequences(preview, len(frame.status.groups))
+            found = consequences(preview, len(summary.status.groups))
             if dialog.section == "nodes" and preview.further_losses is None:
                 votes = f"{len(store.voters_up)} of {len(store.voters)} are up, {store.majority} are needed"
                 found = replace(found, facts=(*found.facts, ("Voters now", votes)))
         return self._show(
             "change.html",
             session,
-            frame,
+            summary,
             dialog.section,
             dialog=dialog,
             form=form,
@@ -164,14 +166,14 @@ class Dialogs:
             has_changed=has_changed,
             can_override=can_override,
             changes=preview is not None and preview.has_changes,
-            may=_may(frame, dialog),
+            may=_may(summary, dialog),
             is_incomplete=is_first and bool(at_field),
         )
 
 
-def _may(frame: Frame, dialog: Dialog) -> bool:
+def _may(summary: ClusterSummary, dialog: Dialog) -> bool:
     """Return True if the person has the role that the change needs."""
-    return ROLES.index(frame.me.role) >= ROLES.index(dialog.role)
+    return ROLES.index(summary.me.role) >= ROLES.index(dialog.role)
 
 
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:

@@ -40,13 +40,15 @@ class HealthPages:
         """Show how long each group worked in a month."""
         asked = request.query_params
         month = {"month": asked["month"]} if asked.get("month") else {}
-        frame, found = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, AVAILABILITY, AvailabilityList, **month)
+        summary, found = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, AVAILABILITY, AvailabilityList, **month)
         )
         text = asked.get("q", "")
-        content = availability_page(found, f"{frame.clock.now:%Y-%m}", text, asked.get(AFTER, ""))
+        content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, asked.get(AFTER, ""))
         links = page_links("/availability", asked.multi_items(), content.last)
-        return self._screen.show("availability.html", session, frame, "groups", content=content, links=links, text=text)
+        return self._screen.show(
+            "availability.html", session, summary, "groups", content=content, links=links, text=text
+        )
 
     async def this_month(self, session: str, me: WhoAmI, group: str) -> GroupMonth | None:
         """Return how long a group worked in this month. Return None if that is not known now."""
@@ -56,13 +58,13 @@ class HealthPages:
     async def alerts(self, request: Request, session: str) -> Response:
         """Show who is told about problems, and the last alerts."""
         del request
-        frame, receivers, found = await asyncio.gather(
-            self._screen.frame(session),
+        summary, receivers, found = await asyncio.gather(
+            self._screen.summary(session),
             self._service.read(session, "/v1/alert-receivers", AlertReceiverList),
             self._service.read(session, "/v1/alerts", AlertList),
         )
-        content = alerts_page(frame, receivers.receivers, found)
-        return self._screen.show("alerts.html", session, frame, "incidents", content=content)
+        content = alerts_page(summary, receivers.receivers, found)
+        return self._screen.show("alerts.html", session, summary, "incidents", content=content)
 
     async def send_test(self, request: Request, session: str) -> Response:
         """Send a test message. The next pages say what has become of it."""
@@ -88,10 +90,10 @@ class HealthPages:
     async def drills(self, request: Request, session: str) -> Response:
         """Show the last drills, and what a drill can do."""
         del request
-        frame, found = await asyncio.gather(
-            self._screen.frame(session), self._service.read(session, "/v1/drills", DrillList)
+        summary, found = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, "/v1/drills", DrillList)
         )
-        content = drills_page(frame, found)
+        content = drills_page(summary, found)
         return self._screen.show(
-            "drills.html", session, frame, "incidents", content=content, kinds=KINDS, schedule=SCHEDULE
+            "drills.html", session, summary, "incidents", content=content, kinds=KINDS, schedule=SCHEDULE
         )

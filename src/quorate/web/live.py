@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from typing import Final
 
-from quorate.output.frame import LATE_S
+from quorate.output.cluster_summary import LATE_S
 from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import DatabaseChange
 from quorate.schema.objects import WhoAmI

@@ -1,4 +1,4 @@
-"""Render the pages of the console, each in the frame that all pages have."""
+"""Render the pages of the console, each in the layout that all pages have."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from starlette.responses import HTMLResponse, Response
 
 from quorate.model.shown_text import capitalized, listed, readable, seconds
 from quorate.output.actions import acts_of
-from quorate.output.frame import MOST_DOTS, Frame, frame
+from quorate.output.cluster_summary import MOST_DOTS, ClusterSummary, summarize
 from quorate.output.times import Clock, month_name
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import WhoAmI
@@ -45,7 +45,7 @@ class Screen:
             MOST_DOTS=MOST_DOTS,
         )
 
-    async def frame(self, session: str) -> Frame:
+    async def summary(self, session: str) -> ClusterSummary:
         """Return what every page shows. Raises NotDone."""
         me = await self._service.read(session, "/v1/me", WhoAmI)  # the service decides who may see anything
         status, forecast, incidents = await asyncio.gather(
@@ -54,13 +54,13 @@ class Screen:
             self._views.read(session, me, "/v1/incidents", IncidentList),
         )
         clock = Clock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
-        return frame(status, me, forecast, incidents, clock)
+        return summarize(status, me, forecast, incidents, clock)
 
-    def show(self, template: str, session: str, frame: Frame, section: str, /, **values: object) -> Response:
-        """Return a page in the frame. `section` is the part of the menu to which it belongs."""
+    def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
+        """Return a page in the layout. `section` is the part of the menu to which it belongs."""
         own, result = own_text(session), self._results.of(session)
-        return self.render(template, 200, frame=frame, section=section, own_text=own, result=result, **values)
+        return self.render(template, 200, summary=summary, section=section, own_text=own, result=result, **values)
 
     def render(self, template: str, status: int, /, **values: object) -> Response:
-        """Return a page without the frame."""
+        """Return a page without the layout."""
         return HTMLResponse(self._templates.get_template(template).render(**values), status)

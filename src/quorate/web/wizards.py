@@ -13,7 +13,7 @@ from urllib.parse import quote
 from starlette.responses import Response
 
 from quorate.model.problems import Problem, error, has_errors
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.can_run import CanRunAnswer
 from quorate.schema.changes import SeveralChanges
 from quorate.schema.objects import NetworkList
@@ -32,7 +32,7 @@ from quorate.web.pages.make_service import (
     file_of,
     template_of,
 )
-from quorate.web.pages.ways import quorum_dialog, ways_for
+from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
 from quorate.web.service import NotDone, Service
 
 SERVICE: Final = "/make/service"
@@ -48,9 +48,9 @@ class Wizards:
     def __init__(self, service: Service, dialogs: Dialogs, show: Show) -> None:
         self._service, self._dialogs, self._show = service, dialogs, show
 
-    async def make_service(self, session: str, frame: Frame, answers: Mapping[str, str]) -> Response:
+    async def make_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
         """Show a step of the assistant that makes a service highly available, or make the service."""
-        nodes = tuple(node.name for node in frame.status.nodes)
+        nodes = tuple(node.name for node in summary.status.nodes)
         answers = _with_exclusions(answers, nodes)
         step, template = _step(answers), template_of(answers)
         has_node = any(answers.get(NODE + node) != "never" for node in nodes)
@@ -60,7 +60,7 @@ class Wizards:
             asked = () if answers.get("do") == "it" else template.resources(answers)
             chosen = [node for node in nodes if answers.get(NODE + node) != "never"]
             note = (await self._ask_nodes(session, asked)).still_open(chosen)
-            return await self._dialogs.answer(session, frame, _last_step(answers, note), answers)
+            return await self._dialogs.answer(session, summary, _last_step(answers, note), answers)
         problems, preview, findings = tuple[Problem, ...](), None, Findings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
@@ -79,7 +79,7 @@ class Wizards:
         page = self._show(
             "wizard.html",
             session,
-            frame,
+            summary,
             "groups",
             here=SERVICE,
             steps=STEPS,
@@ -110,21 +110,23 @@ class Wizards:
         return page
 
     async def choose_quorum(
-        self, session: str, frame: Frame, here: str, key: str, answers: Mapping[str, str]
+        self, session: str, summary: ClusterSummary, here: str, key: str, answers: Mapping[str, str]
     ) -> Response | None:
-        """Show the ways to decide who may go on, or the dialog of the way `key`.
+        """Show the quorum choices, or the dialog of the choice `key`.
 
-        `key` names the way. Return None if no way has this name.
+        Return None if no choice has this name.
         """
-        nodes = len(frame.status.nodes)
+        nodes = len(summary.status.nodes)
         if not key:
-            return self._show("ways.html", session, frame, "quorum", ways=ways_for(nodes), nodes=nodes)
-        way = next((one for one in ways_for(nodes) if one.key == key), None)
-        if way is None:
+            return self._show(
+                "quorum-choices.html", session, summary, "quorum", choices=quorum_choices(nodes), nodes=nodes
+            )
+        choice = next((one for one in quorum_choices(nodes) if one.key == key), None)
+        if choice is None:
             return None
-        return await self._dialogs.answer(session, frame, quorum_dialog(here, way, answers), answers)
+        return await self._dialogs.answer(session, summary, quorum_dialog(here, choice, answers), answers)
 
-    async def add_node(self, session: str, frame: Frame, *, wants_token: bool) -> Response:
+    async def add_node(self, session: str, summary: ClusterSummary, *, wants_token: bool) -> Response:
         """Show how a machine joins. With `wants_token`, create a token for it."""
         token, problems = None, tuple[Problem, ...]()
         if wants_token:
@@ -136,7 +138,7 @@ class Wizards:
         own = [one for one in networks.networks if one.role in {"cluster", "both"} and one.prefixes]
         options = " ".join(f"--network {one.name}=ADDRESS/{one.prefixes[0].rpartition('/')[2]}" for one in own)
         command = f"sudo quorate node join - --node-name NAME {options}"
-        return self._show("add-node.html", session, frame, "nodes", token=token, command=command, problems=problems)
+        return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
     async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:
         """Ask the nodes if they have what the resources need.

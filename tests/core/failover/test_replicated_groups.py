@@ -10,8 +10,8 @@ from decisions.group_stage import Undemanding
 from decisions.small_cluster import SmallCluster
 from quorate.control.execution.change import ChangeContext
 from quorate.control.groups.group import group_online
+from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_off
-from quorate.control.queries.local_time import decision_time_at
 from quorate.core.authority.step_context import Answered, CommitRequest
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group

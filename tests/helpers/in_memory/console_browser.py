@@ -22,7 +22,7 @@ from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.cluster.sessions import set_password
 from quorate.control.groups.group import group_online
-from quorate.control.queries.local_time import month_at
+from quorate.control.local_time import month_at
 from quorate.model import keys
 from quorate.model.alerts import Alert, Delivery
 from quorate.model.availability import CauseTotal, GroupAvailability

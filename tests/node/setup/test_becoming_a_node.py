@@ -232,7 +232,7 @@ def never(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
 
 
 @dataclass
-class Door:
+class RunningNode:
     """A cluster of three nodes that machines can join."""
 
     world: NodeInMemory
@@ -265,19 +265,19 @@ class Door:
 
 
 @pytest.fixture
-async def door(tmp_path: Path) -> AsyncIterator[Door]:
-    async with faces_world(tmp_path / "door") as world:
+async def running(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    async with faces_world(tmp_path / "running") as world:
         world.now_s = time.time()  # noqa: TID251 - a machine cannot join if its clock differs
         server = ApiServer()
-        await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(tmp_path / "door").pki))
-        yield Door(world, server, tmp_path)
+        await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(tmp_path / "running").pki))
+        yield RunningNode(world, server, tmp_path)
         await server.stop()
 
 
-async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(door: Door) -> None:
-    word = await door.token()
-    answer = await door.join(joining(word))
-    file_paths = FilePaths(door.root / "machine")
+async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(running: RunningNode) -> None:
+    word = await running.token()
+    answer = await running.join(joining(word))
+    file_paths = FilePaths(running.root / "machine")
     assert load_identity(file_paths) == Identity(
         cluster_id=answer.cluster.id, cluster_name="alpha", node=4, name="node4"
     )
@@ -285,101 +285,103 @@ async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(door: D
         file_paths, load_identity(file_paths) or Identity(cluster_id="", cluster_name="", node=0, name="")
     )
     assert [node.node for node in replica.nodes] == [1, 2, 3, 4]
-    spec = door.world.view.nodes[4].record
+    spec = running.world.view.nodes[4].record
     assert (spec.votes, spec.fabric_address, spec.addresses) == (0, "100.64.9.4", {"a": "127.0.1.4", "b": "127.0.2.4"})
     context = ssl.create_default_context(cafile=str(file_paths.pki / key_names.NODE_CA))
     context.load_cert_chain(file_paths.pki / key_names.NODE, file_paths.pki / key_names.NODE_KEY)
-    assert file_paths.heartbeat_key.read_bytes() == FilePaths(door.root / "door").heartbeat_key.read_bytes()
-    assert file_paths.secret_keys.read_bytes() == FilePaths(door.root / "door").secret_keys.read_bytes()
+    assert file_paths.heartbeat_key.read_bytes() == FilePaths(running.root / "running").heartbeat_key.read_bytes()
+    assert file_paths.secret_keys.read_bytes() == FilePaths(running.root / "running").secret_keys.read_bytes()
     assert not (file_paths.state.parent / "quorate.joining").exists()
-    assert "token_refused" in await door.refused(joining(word, node_name="node5"), machine="another")
+    assert "token_refused" in await running.refused(joining(word, node_name="node5"), machine="another")
 
 
-async def test_repeated_join_after_a_lost_answer_gets_the_same_node_number(door: Door) -> None:
-    word = await door.token()
+async def test_repeated_join_after_a_lost_answer_gets_the_same_node_number(running: RunningNode) -> None:
+    word = await running.token()
 
     def loses_the_answer(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
         enrol(token, request)
         raise OutcomeUnknown([])
 
     with pytest.raises(OutcomeUnknown):
-        await door.join(joining(word), loses_the_answer)
-    assert not FilePaths(door.root / "machine").identity.exists()
-    answer = await door.join(joining(word))
+        await running.join(joining(word), loses_the_answer)
+    assert not FilePaths(running.root / "machine").identity.exists()
+    answer = await running.join(joining(word))
     assert answer.node == 4
-    assert sorted(door.world.view.nodes) == [1, 2, 3, 4]
+    assert sorted(running.world.view.nodes) == [1, 2, 3, 4]
 
 
-async def test_only_one_of_two_machines_can_join_with_the_same_token(door: Door) -> None:
-    word = await door.token()
-    first = door.join(joining(word))
+async def test_only_one_of_two_machines_can_join_with_the_same_token(running: RunningNode) -> None:
+    word = await running.token()
+    first = running.join(joining(word))
     other = {"a": "127.0.1.5/24", "b": "127.0.2.5/24"}
-    second = door.join(joining(word, node_name="node5", networks=other), machine="another")
+    second = running.join(joining(word, node_name="node5", networks=other), machine="another")
     outcomes = await asyncio.gather(first, second, return_exceptions=True)
     assert sorted(type(outcome) is Refused for outcome in outcomes) == [False, True]
-    assert len(door.world.view.nodes) == 4
+    assert len(running.world.view.nodes) == 4
 
 
-async def test_next_node_number_rises_when_a_node_joins(door: Door) -> None:
-    await door.join(joining(await door.token()))
-    spec = door.world.view.cluster
+async def test_next_node_number_rises_when_a_node_joins(running: RunningNode) -> None:
+    await running.join(joining(await running.token()))
+    spec = running.world.view.cluster
     assert spec is not None
     assert spec.record.next_node == 5
 
 
-async def test_all_reasons_to_refuse_a_join_are_reported_together(door: Door) -> None:
-    word = await door.token()
+async def test_all_reasons_to_refuse_a_join_are_reported_together(running: RunningNode) -> None:
+    word = await running.token()
     options = joining(word, node_name="NODE2", networks={"a": "127.0.1.2/24", "c": "127.0.3.4/24"})
-    assert (await door.refused(options)).keys() == {
+    assert (await running.refused(options)).keys() == {
         "name_in_use",
         "address_in_use",
         "network_missing",
         "network_unknown",
     }
     options = joining(word, networks={**NETWORKS, "a": "127.0.9.4/24"})
-    assert (await door.refused(options)).keys() == {"network_mismatch"}
-    await door.join(joining(word))  # the token is still valid after the refusals
+    assert (await running.refused(options)).keys() == {"network_mismatch"}
+    await running.join(joining(word))  # the token is still valid after the refusals
 
 
 @pytest.mark.conformance("SL-01")
-async def test_machine_cannot_join_with_a_token_that_the_cluster_did_not_issue(door: Door) -> None:
-    token = decode_token(await door.token())
+async def test_machine_cannot_join_with_a_token_that_the_cluster_did_not_issue(running: RunningNode) -> None:
+    token = decode_token(await running.token())
     word = encode_token(JoinToken(token.endpoints, token.fingerprint, bytes(16), token.expires_s))
-    assert (await door.refused(joining(word))).keys() == {"token_refused"}
-    assert sorted(door.world.view.nodes) == [1, 2, 3]
-    await door.join(joining(encode_token(token)))
-    assert sorted(door.world.view.nodes) == [1, 2, 3, 4]
+    assert (await running.refused(joining(word))).keys() == {"token_refused"}
+    assert sorted(running.world.view.nodes) == [1, 2, 3]
+    await running.join(joining(encode_token(token)))
+    assert sorted(running.world.view.nodes) == [1, 2, 3, 4]
 
 
-async def test_join_with_an_expired_token_is_refused(door: Door) -> None:
-    word = await door.token()
-    door.world.now_s += 3601
-    assert "expired" in (await door.refused(joining(word)))["token_expired"]
+async def test_join_with_an_expired_token_is_refused(running: RunningNode) -> None:
+    word = await running.token()
+    running.world.now_s += 3601
+    assert "expired" in (await running.refused(joining(word)))["token_expired"]
 
 
-async def test_join_is_refused_if_the_server_does_not_match_the_token(door: Door) -> None:
-    token = decode_token(await door.token())
+async def test_join_is_refused_if_the_server_does_not_match_the_token(running: RunningNode) -> None:
+    token = decode_token(await running.token())
     word = encode_token(JoinToken(token.endpoints, bytes(32), token.secret, token.expires_s))
     with pytest.raises(NoConnection) as caught:
-        await door.join(joining(word))
+        await running.join(joining(word))
     (problem,) = caught.value.problems
     assert problem.code == "token_outdated"
     assert problem.remedy.endswith("quorate token create")
-    assert sorted(door.world.view.nodes) == [1, 2, 3]
+    assert sorted(running.world.view.nodes) == [1, 2, 3]
 
 
-async def test_machine_asks_nobody_to_join_if_one_node_has_another_certificate_authority(door: Door) -> None:
+async def test_machine_asks_nobody_to_join_if_one_node_has_another_certificate_authority(running: RunningNode) -> None:
     """After an eviction, a token still has the address of the evicted node, which would get the secret of the token."""
-    token = decode_token(await door.token())
-    async with faces_world(door.root / "evicted") as evicted:
+    token = decode_token(await running.token())
+    async with faces_world(running.root / "evicted") as evicted:
         server = ApiServer()
-        await server.start(evicted, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(door.root / "evicted").pki))
+        await server.start(
+            evicted, None, [("127.0.0.1", 0)], TlsPaths.in_folder(FilePaths(running.root / "evicted").pki)
+        )
         endpoints = (*token.endpoints, ("127.0.0.1", server.ports[0]))
         with pytest.raises(NoConnection) as caught:
-            await door.join(joining(encode_token(replace(token, endpoints=endpoints))))
+            await running.join(joining(encode_token(replace(token, endpoints=endpoints))))
         await server.stop()
     assert [problem.code for problem in caught.value.problems] == ["token_outdated"]
-    assert sorted(door.world.view.nodes) == [1, 2, 3]
+    assert sorted(running.world.view.nodes) == [1, 2, 3]
 
 
 @pytest.mark.parametrize(
@@ -387,9 +389,9 @@ async def test_machine_asks_nobody_to_join_if_one_node_has_another_certificate_a
     [(-30, "clock_outside_certificate"), (30 * 365, "clock_outside_certificate"), (30, "clock_differs")],
 )
 async def test_machine_with_a_wrong_clock_is_told_so(
-    door: Door, monkeypatch: pytest.MonkeyPatch, days: int, code: str
+    running: RunningNode, monkeypatch: pytest.MonkeyPatch, days: int, code: str
 ) -> None:
-    word, wrong_s, gmtime = await door.token(), door.world.now_s + days * 86_400, time.gmtime
+    word, wrong_s, gmtime = await running.token(), running.world.now_s + days * 86_400, time.gmtime
     monkeypatch.setattr(time, "gmtime", lambda at_s=wrong_s: gmtime(at_s))
 
     def with_wrong_clock(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
@@ -397,48 +399,48 @@ async def test_machine_with_a_wrong_clock_is_told_so(
         return enrol(token, changed(request, time_s=wrong_s))
 
     with pytest.raises(Refused) as caught:
-        await door.join(joining(word), with_wrong_clock)
+        await running.join(joining(word), with_wrong_clock)
     (problem,) = caught.value.problems
     assert problem.code == code
     assert f"the clock of this machine shows {time.strftime('%Y-%m-%d', gmtime(wrong_s))}" in problem.what
-    assert sorted(door.world.view.nodes) == [1, 2, 3]
+    assert sorted(running.world.view.nodes) == [1, 2, 3]
 
 
-async def test_join_with_impossible_ports_is_refused(door: Door) -> None:
+async def test_join_with_impossible_ports_is_refused(running: RunningNode) -> None:
     def odd(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
         return enrol(token, changed(request, api_port=-1, heartbeat_port=70_000))
 
     with pytest.raises(Refused) as caught:
-        await door.join(joining(await door.token()), odd)
+        await running.join(joining(await running.token()), odd)
     assert [(problem.code, problem.where) for problem in caught.value.problems] == [
         ("port_range", "api_port"),
         ("port_range", "heartbeat_port"),
     ]
 
 
-async def test_only_the_hash_of_a_token_is_stored(door: Door) -> None:
-    word = await door.token()
+async def test_only_the_hash_of_a_token_is_stored(running: RunningNode) -> None:
+    word = await running.token()
     secret = decode_token(word).secret
-    for item in (await door.world.store.read(prefixes=[""])).items:
+    for item in (await running.world.store.read(prefixes=[""])).items:
         assert secret.hex() not in item.key + item.value.decode()
         assert word not in item.value.decode()
-    assert (await door.world.store.read(prefixes=[keys.TOKEN])).items
+    assert (await running.world.store.read(prefixes=[keys.TOKEN])).items
 
 
 @pytest.mark.parametrize(
     "odd", [{"cluster_id": "/etc/x"}, {"cluster_id": "../../x"}, {"cluster_name": "a\x1b[2J"}, {"profile": "none"}]
 )
 async def test_witness_host_refuses_a_cluster_with_an_unsafe_id_name_or_profile(
-    door: Door, odd: dict[str, str]
+    running: RunningNode, odd: dict[str, str]
 ) -> None:
     def answers(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
-        signed, authority, key_progress = door.world.signer.witness_keys(
+        signed, authority, key_progress = running.world.signer.witness_keys(
             request.certificate_request, "third", "127.0.0.1"
         )
         given = {"cluster_id": str(uuid.UUID(int=1)), "cluster_name": "alpha", "profile": "fast", **odd}
         return WitnessAnswer(**given, nodes=(), certificate=signed, authority=authority, key_progress=key_progress)
 
     with pytest.raises(Refused) as caught:
-        join_as_witness(FilePaths(door.root / "third"), await door.token(), "third", "127.0.0.1", None, answers)
+        join_as_witness(FilePaths(running.root / "third"), await running.token(), "third", "127.0.0.1", None, answers)
     assert [problem.code for problem in caught.value.problems] == ["witness_answer_invalid"]
-    assert not list(door.root.rglob("witness.json"))
+    assert not list(running.root.rglob("witness.json"))

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from quorate.api.call import Call
+from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
-from quorate.control.queries.local_time import decision_time_at
 from quorate.core.drills import objections
 from quorate.model.problems import Problem, Refused
 from quorate.runtime.threads import in_thread

@@ -33,7 +33,7 @@ MAX_FROM_ADDRESS: Final = 60
 """How many of them can come from one address, behind which there can be several people.
 
 If there are too many, the one that has been silent for the longest time ends. An open page gets a sign of life every
-second, so strangers who only open connections lose theirs first.
+second, so callers that only open connections lose theirs first.
 """
 CHUNK_BYTES: Final = 65_536
 START_LIMIT_S: Final = 15.0
@@ -65,7 +65,7 @@ class ConsoleProxy:
         self._certificates: dict[tuple[str, int], ssl.SSLContext] = {}
         self._connections = set[asyncio.Task[None]]()
         self._numbers = itertools.count()
-        self._strangers = UnidentifiedConnections(lambda: ())
+        self._unidentified = UnidentifiedConnections(lambda: ())
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
         """Listen at an address with this certificate, or use a new certificate there. Raises OSError."""
@@ -78,7 +78,7 @@ class ConsoleProxy:
             connection.context = self._certificates[endpoint]
 
         context.sni_callback = use_newest
-        listener = tcp_listener(*endpoint, self._strangers, before_address_exists=True)
+        listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
         self._servers[endpoint] = await serve_tls(listener, context, with_streams(self._pass_on))
 
     async def stop(self) -> None:
@@ -89,12 +89,12 @@ class ConsoleProxy:
             task.cancel()
         if self._connections:
             await asyncio.wait(self._connections)
-        await self._strangers.end_all()
+        await self._unidentified.end_all()
 
     async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         assert task is not None
-        self._strangers.identified(writer.get_extra_info("socket").fileno())
+        self._unidentified.identified(writer.get_extra_info("socket").fileno())
         self._connections.add(task)
         console: asyncio.StreamWriter | None = None
         address, port, *_ = writer.get_extra_info("peername") or ("", 0)

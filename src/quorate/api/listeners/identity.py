@@ -24,7 +24,7 @@ from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, lo
 from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
 
-STRANGER_LIMIT_S: Final = 10.0
+UNIDENTIFIED_LIMIT_S: Final = 10.0
 """The longest life of a connection without a certificate, in seconds. This time is long enough to join, and too short
 to block many connections."""
 
@@ -79,7 +79,7 @@ class CallerProtocol(TimedProtocol):
     """True if only the console of this node can open this connection."""
     request_limit_s = 120.0
     """A request can contain a whole backup."""
-    _stranger_limit: asyncio.TimerHandle | None = None
+    _unidentified_limit: asyncio.TimerHandle | None = None
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -91,7 +91,7 @@ class CallerProtocol(TimedProtocol):
         self.app_state = {**self.app_state, "caller": caller, "closed": self._closed}
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
-            self._stranger_limit = self.loop.call_later(STRANGER_LIMIT_S, transport.close)
+            self._unidentified_limit = self.loop.call_later(UNIDENTIFIED_LIMIT_S, transport.close)
         elif self.unidentified is not None:
             self.unidentified.identified(transport.get_extra_info("socket").fileno())
             self._close_oldest_connection()
@@ -101,8 +101,8 @@ class CallerProtocol(TimedProtocol):
         """Tell the request that its caller has left. Stop the timer, which would keep the connection's memory."""
         self._closed.set()
         super().connection_lost(exc)
-        if self._stranger_limit is not None:
-            self._stranger_limit.cancel()
+        if self._unidentified_limit is not None:
+            self._unidentified_limit.cancel()
 
     def check_access(self) -> None:
         """Close the connection if the caller was revoked or evicted, or has another role now."""

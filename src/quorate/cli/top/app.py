@@ -23,7 +23,7 @@ from quorate.model.problems import Refused
 from quorate.model.shown_text import counted, printable_text
 from quorate.output.actions import ACTIONS, Kind
 from quorate.output.changes import latest_lines
-from quorate.output.frame import Answer, Frame, at_risk, newest, served
+from quorate.output.cluster_summary import Answer, ClusterSummary, at_risk, newest, served
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.runtime.overriding import override
@@ -133,51 +133,51 @@ class Top(App[None]):
     def _show(self) -> None:
         """Show what is known now."""
         self._show_title()
-        frame = self._feed.frame()
-        if frame is None or not self.is_running:
+        summary = self._feed.summary()
+        if summary is None or not self.is_running:
             return
         self._show_rows()
-        as_of = frame.status.as_of
+        as_of = summary.status.as_of
         if self._seen != (as_of.generation, as_of.revision):
             self._seen = as_of.generation, as_of.revision
             if isinstance(self.screen, ChangeDialog):
                 self.screen.look()
         changes = self._feed.answers.changes if self._feed.answers is not None else None
         if changes is not None:
-            lines = latest_lines(frame.clock, changes, frame.incidents)[: 3 if self.size.height < TALL_LINES else 6]
+            lines = latest_lines(summary.clock, changes, summary.incidents)[: 3 if self.size.height < TALL_LINES else 6]
             latest = [Content.assemble(("LATEST", "bold"))]
             latest += [Content(printable_text(f"{one.at}  {one.what}  {one.more}")) for one in lines]
             self.query_one("#latest", Static).update(Content("\n").join(latest))
 
     def _show_title(self) -> None:
-        frame = self._feed.frame()
-        if frame is None or not self.is_running:  # the parts of the screen are removed while it closes
+        summary = self._feed.summary()
+        if summary is None or not self.is_running:  # the parts of the screen are removed while it closes
             return
         title = self.query_one("#title", Static)
-        title.update(Content(self._title(frame)))
-        title.set_class(frame.is_old, "is-old")
-        self.query_one(RowList).set_class(frame.is_old, "is-old")
-        self.query_one("#answers", Static).update(self._answers(frame))
+        title.update(Content(self._title(summary)))
+        title.set_class(summary.is_old, "is-old")
+        self.query_one(RowList).set_class(summary.is_old, "is-old")
+        self.query_one("#answers", Static).update(self._answers(summary))
 
-    def _title(self, frame: Frame) -> str:
-        status, as_of = frame.status, frame.status.as_of
-        if frame.is_old:
+    def _title(self, summary: ClusterSummary) -> str:
+        status, as_of = summary.status, summary.status.as_of
+        if summary.is_old:
             return f"{as_of.answered_by} has no majority, and what you see is {as_of.age_s:.0f} s old."
         if self._feed.problems:
             return f"{as_of.answered_by} does not answer. As of {as_of.age_s:.0f} s ago. Connecting again…"
         counts = f"{counted(len(status.nodes), 'node')}, {counted(len(status.groups), 'group')}"
         where = f"{status.name} / {self._place.name}" if self._place.name else f"{status.name}   {counts}"
-        return printable_text(f"{where}   {frame.freshness}")
+        return printable_text(f"{where}   {summary.freshness}")
 
-    def _answers(self, frame: Frame) -> Content:
+    def _answers(self, summary: ClusterSummary) -> Content:
         """Return the three answers: is everything served, what is at risk, what changed last."""
-        risk = at_risk(frame.forecast) or Answer("on", "Nothing at risk")
+        risk = at_risk(summary.forecast) or Answer("on", "Nothing at risk")
         if self._feed.forecast is None:
             risk = Answer("half", "Looking for risks…")
-        last = newest(frame.incidents, frame.clock) or Answer("on", "No failures yet")
+        last = newest(summary.incidents, summary.clock) or Answer("on", "No failures yet")
         parts = list[Content]()
-        for one in (served(frame.status), risk, last):
-            character, style = SIGNS["old" if frame.is_old else one.sign]
+        for one in (served(summary.status), risk, last):
+            character, style = SIGNS["old" if summary.is_old else one.sign]
             words = printable_text(f"{one.name} {one.words}".strip())
             parts.append(Content.assemble((character, style), f" {words}"))
         gap, width = Content("   "), self.size.width - 2
@@ -188,9 +188,9 @@ class Top(App[None]):
         return Content("\n").join(line.truncate(width, ellipsis=True) for line in lines)
 
     def _show_rows(self, *, from_above: bool = False) -> None:
-        if (frame := self._feed.frame()) is not None:
+        if (summary := self._feed.summary()) is not None:
             text = self.query_one("#filter", Input).value
-            self.query_one(RowList).show(rows_of(frame, self._place, text), from_above=from_above)
+            self.query_one(RowList).show(rows_of(summary, self._place, text), from_above=from_above)
 
     # ---------------------------------------------------------------- what people do
 
@@ -278,10 +278,10 @@ class Top(App[None]):
 
     def _ask(self, kind: Kind, name: str, verb: str) -> None:
         """Show the dialog of an act."""
-        frame = self._feed.frame()
-        if not verb or frame is None:
+        summary = self._feed.summary()
+        if not verb or summary is None:
             return
-        others = tuple(node.name for node in frame.status.nodes if node.state == "up" and node.name != name)
+        others = tuple(node.name for node in summary.status.nodes if node.state == "up" and node.name != name)
         title = ACTIONS[kind, verb].title.replace("{}", name)
         dialog = ChangeDialog(self._cluster, kind, name, verb, others)
         _ = self.push_screen(dialog, lambda answer: self._report(title, answer))

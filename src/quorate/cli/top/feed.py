@@ -18,7 +18,7 @@ from quorate.client.connection import FORECAST_LIMIT_S
 from quorate.model.base import LocalValue, replace
 from quorate.model.base import replace as with_fields
 from quorate.model.problems import Problem, Refused
-from quorate.output.frame import Frame, frame
+from quorate.output.cluster_summary import ClusterSummary, summarize
 from quorate.output.times import Clock
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
@@ -59,7 +59,7 @@ class Feed:
         self.problems: tuple[Problem, ...] = ()
         """Why the last request failed. Empty if it did not."""
 
-    def frame(self) -> Frame | None:
+    def summary(self) -> ClusterSummary | None:
         """Return what to show now, with its present age. Return None before the first answer."""
         known = self.answers
         if known is None:
@@ -69,7 +69,7 @@ class Feed:
         me = with_fields(known.me, as_of=with_fields(as_of, age_s=age_s))
         clock = Clock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
         forecast = self.forecast or Forecast(as_of=as_of, losses=())
-        return frame(status, me, forecast, known.incidents, clock)
+        return summarize(status, me, forecast, known.incidents, clock)
 
     async def run(self) -> None:
         """Read until cancelled."""

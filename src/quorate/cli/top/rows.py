@@ -8,7 +8,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import capitalized, counted, listed, printable_text, readable
 from quorate.output.actions import Kind
-from quorate.output.frame import Frame, is_served, next_owners, node_losses, stranded
+from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, stranded
 from quorate.output.signs import Sign, sign_of_group, sign_of_node, sign_of_resource
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
@@ -55,19 +55,19 @@ class Place(LocalValue):
 _EMPTY: Final = Row((Cell(""),) * 5)
 
 
-def rows_of(frame: Frame, place: Place, text: str) -> tuple[Row, ...]:
+def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]:
     """Return the rows for a place. If `text` is not empty, only objects whose row contains it are included."""
-    status, wanted = frame.status, text.casefold()
+    status, wanted = summary.status, text.casefold()
     if place.kind == "groups":
         resources = next((group.resources for group in status.groups if group.name == place.name), ())
         found = [
-            (_heading("resource", "state", "type", "since", "reason"), [_resource(frame, one) for one in resources])
+            (_heading("resource", "state", "type", "since", "reason"), [_resource(summary, one) for one in resources])
         ]
     elif place.kind == "nodes":
-        found = [_groups(frame, (group for group in status.groups if group.owner == place.name))]
+        found = [_groups(summary, (group for group in status.groups if group.owner == place.name))]
     else:
-        nodes = [_node(frame, node) for node in sorted(status.nodes, key=lambda node: node.name)]
-        found = [(_heading("node", "state", "role", "vote", "groups"), nodes), _groups(frame, status.groups)]
+        nodes = [_node(summary, node) for node in sorted(status.nodes, key=lambda node: node.name)]
+        found = [(_heading("node", "state", "role", "vote", "groups"), nodes), _groups(summary, status.groups)]
     shown = list[Row]()
     for heading, rows in found:
         shown += [_EMPTY] if shown else []
@@ -85,8 +85,8 @@ def _heading(*words: str) -> Row:
     return Row(tuple(Cell(word.upper(), "bold") for word in words))
 
 
-def _node(frame: Frame, node: NodeView) -> Row:
-    sign = ("old", f"was {readable(node.state)}") if frame.is_old else sign_of_node(node)
+def _node(summary: ClusterSummary, node: NodeView) -> Row:
+    sign = ("old", f"was {readable(node.state)}") if summary.is_old else sign_of_node(node)
     cells = (
         Cell(printable_text(node.name)),
         shown_sign(sign),
@@ -94,14 +94,14 @@ def _node(frame: Frame, node: NodeView) -> Row:
         Cell("yes" if node.voter else "no"),
         Cell(str(len(node.groups))),
     )
-    return Row(cells, "nodes", node.name, _sentences(f"{node.name}: {sign[1]}", _outlook(frame, node)))
+    return Row(cells, "nodes", node.name, _sentences(f"{node.name}: {sign[1]}", _outlook(summary, node)))
 
 
-def _outlook(frame: Frame, node: NodeView) -> str:
+def _outlook(summary: ClusterSummary, node: NodeView) -> str:
     """Return until when a node is kept out, or what its loss would do."""
     if node.quarantined_until:
-        return f"It is kept out until {frame.clock.when(node.quarantined_until)}"
-    loss = next((one for one in node_losses(frame.forecast) if one.lost == node.name), None)
+        return f"It is kept out until {summary.clock.when(node.quarantined_until)}"
+    loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
     if loss is None:
         return node.attestation
     if not loss.keeps_majority:
@@ -111,18 +111,18 @@ def _outlook(frame: Frame, node: NodeView) -> str:
     return f"If it is lost, the cluster would move {moves}{without}"
 
 
-def _groups(frame: Frame, groups: Iterable[GroupView]) -> tuple[Row, list[Row]]:
-    following, risky = next_owners(frame.forecast), stranded(frame.forecast)
+def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, list[Row]]:
+    following, risky = next_owners(summary.forecast), stranded(summary.forecast)
     rows = [
-        _group(frame, group, following.get(group.name, ""), risky.get(group.name, []))
+        _group(summary, group, following.get(group.name, ""), risky.get(group.name, []))
         for group in sorted(groups, key=lambda group: group.name)
     ]
     return _heading("group", "state", "owner", "since", "next owner"), rows
 
 
-def _group(frame: Frame, group: GroupView, next_owner: str, fatal: list[str]) -> Row:
+def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: list[str]) -> Row:
     changed_at = max((resource.changed_at for resource in group.resources), default="")
-    sign = sign_of_group(group.state, group.desired_state, at_risk=bool(fatal), is_old=frame.is_old)
+    sign = sign_of_group(group.state, group.desired_state, at_risk=bool(fatal), is_old=summary.is_old)
     if not is_served(group):
         more = printable_text(_problem(group))
         note = Cell(more, "$warning")
@@ -137,7 +137,7 @@ def _group(frame: Frame, group: GroupView, next_owner: str, fatal: list[str]) ->
         Cell(printable_text(group.name)),
         shown_sign(sign),
         Cell(f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner),
-        Cell(frame.clock.when(changed_at) if changed_at else ""),
+        Cell(summary.clock.when(changed_at) if changed_at else ""),
         note,
     )
     place = f" on {group.owner}" if group.owner else ""
@@ -155,9 +155,9 @@ def _problem(group: GroupView) -> str:
     return next(filter(None, found), "; ".join(group.reasons))
 
 
-def _resource(frame: Frame, resource: ResourceView) -> Row:
+def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
     sign = sign_of_resource(resource.state, resource.desired_state)
-    if frame.is_old:
+    if summary.is_old:
         sign = "old", f"was {readable(resource.state)}"
     flags = (words or readable(flag) for flag, words in resource.flags.items())
     reason = resource.detail or resource.last_failure or next(flags, "")
@@ -165,7 +165,7 @@ def _resource(frame: Frame, resource: ResourceView) -> Row:
         Cell(printable_text(resource.name)),
         shown_sign(sign),
         Cell(printable_text(readable(resource.type))),
-        Cell(frame.clock.when(resource.changed_at) if resource.changed_at else ""),
+        Cell(summary.clock.when(resource.changed_at) if resource.changed_at else ""),
         Cell(printable_text(reason)),
     )
     return Row(cells, "resources", resource.name, _sentences(f"{resource.name}: {sign[1]}", reason))

@@ -112,18 +112,6 @@ RECORDING_PROBLEMS: Final = {
 """Codes of problems that prevent the cluster from recording a stop, but do not prevent the stop itself."""
 
 
-def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Clear the recorded failures of a node, so that the cluster can admit the node at once. See behaviours 02 §6."""
-    node = require(find_node, view, name)
-    known = view.node_failures.get(node.node)
-    done = ChangeResult(id=str(node.node), name=node.name)
-    if known is None or not known.record.failures:
-        return no_change(replace(done, changed=False))
-    key = f"{keys.NODE_FAILURES}{node.node}"
-    change = Change((guard(key, known),), (put(key, replace(known.record, failures=())),), done)
-    return audited(change, change_context, "clear-quarantine", "node")
-
-
 def rename_node(view: ClusterView, name: str, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
     """Give a node another name.
 

@@ -10,7 +10,7 @@ from typing import Final
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.read_context import as_of
-from quorate.control.queries.local_time import month_at, month_span_s, zone_of
+from quorate.control.local_time import month_at, month_span_s, zone_of
 from quorate.core.incidents.availability import with_interruption
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, GroupAvailability

@@ -9,7 +9,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import shown_fact, state_of
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.read_context import as_of
-from quorate.control.queries.local_time import decision_time_at
+from quorate.control.local_time import decision_time_at
 from quorate.control.queries.objects import node_state, view_reasons, view_replicas
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group

@@ -11,6 +11,7 @@ from quorate.control.execution.read_context import ReadContext, as_of, not_forme
 from quorate.control.groups.checkpoints import checkpoint_problems
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import rule_warnings
+from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
@@ -22,7 +23,6 @@ from quorate.control.queries.blocked import (
 )
 from quorate.control.queries.failures import failure_problems, outage_problems
 from quorate.control.queries.heartbeats import slowest_timings, view_heartbeat_intervals
-from quorate.control.queries.local_time import decision_time_at
 from quorate.control.queries.networks import view_networks
 from quorate.control.queries.objects import list_groups, list_nodes
 from quorate.control.queries.path_problems import joining_problem, path_problems

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from functools import partial
 from typing import Final
 
-from quorate.control.queries.local_time import month_at, zone_of
+from quorate.control.local_time import month_at, zone_of
 from quorate.core.incidents.availability import SEEN_INTERVAL_S, changed_records, note_lost_majority
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys

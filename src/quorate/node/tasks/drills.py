@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from typing import Final
 
-from quorate.control.queries.local_time import decision_time_at
+from quorate.control.local_time import decision_time_at
 from quorate.core.authority.authority_view import Known
 from quorate.core.drills import (
     Ending,

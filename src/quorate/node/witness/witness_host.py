@@ -255,7 +255,7 @@ class WitnessedCluster:
             tls=self._tls,
         )
 
-    # ---------------------------------------------------------------- the door
+    # ---------------------------------------------------------------- requests
 
     @contextlib.asynccontextmanager
     async def _status_server(self, reported_state: str) -> AsyncIterator[None]:

@@ -37,7 +37,7 @@ from quorate.resources.postgresql.statements import (
     RELOAD,
     TIMED_OUT,
     WAIT_FOR_OTHERS,
-    end_strangers,
+    end_untrusted_replicas,
 )
 from quorate.resources.postgresql.tls import AUTHORITIES, CERTIFICATE, RECEIVER_CERTIFICATE
 from quorate.sdk.replicated_type import Replica
@@ -133,7 +133,7 @@ class LoadedSetting:
         await self._logins.former.look()
         await self.write_credentials()
         if not self._logins.former.password:
-            for address, _ in await self._server.query(end_strangers(self._logins.credentials.issuers)):
+            for address, _ in await self._server.query(end_untrusted_replicas(self._logins.credentials.issuers)):
                 self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
         if (wanted := await self._logins_in_files()) != self._loaded_logins:
             try:

@@ -118,7 +118,7 @@ AND issuer_dn IS NULL ORDER BY 1"""  # noqa: S608 - all words are our own
 """Return the addresses of the replicas that are connected without a certificate."""
 
 
-def end_strangers(issuers: tuple[str, ...]) -> str:
+def end_untrusted_replicas(issuers: tuple[str, ...]) -> str:
     """Return the statement that ends the sessions of replicas whose certificate none of these authorities has signed.
 
     PostgreSQL checks a certificate only at the login. So an evicted node would go on receiving all changes.

@@ -9,7 +9,7 @@ from typing import Final
 from quorate.model.alerts import AlertSeverity, AlertWay
 from quorate.model.base import LocalValue, replace
 from quorate.output.alerts import target_of, told
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Field, Form
 
@@ -56,16 +56,16 @@ class AlertsPage(LocalValue):
     alerts: tuple[AlertRow, ...]
 
 
-def alerts_page(frame: Frame, receivers: Iterable[AlertReceiverView], found: AlertList) -> AlertsPage:
+def alerts_page(summary: ClusterSummary, receivers: Iterable[AlertReceiverView], found: AlertList) -> AlertsPage:
     """Return the content of the page."""
     return AlertsPage(
-        tuple((one, target_of(one)) for one in receivers), tuple(_row(frame, alert) for alert in found.alerts)
+        tuple((one, target_of(one)) for one in receivers), tuple(_row(summary, alert) for alert in found.alerts)
     )
 
 
-def _row(frame: Frame, alert: AlertView) -> AlertRow:
-    ended = frame.clock.when(alert.ended_at) if alert.ended_at else ""
-    return AlertRow(frame.clock.when(alert.began_at), alert.what, alert.next_step, ended, told(alert))
+def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
+    ended = summary.clock.when(alert.ended_at) if alert.ended_at else ""
+    return AlertRow(summary.clock.when(alert.began_at), alert.what, alert.next_step, ended, told(alert))
 
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:

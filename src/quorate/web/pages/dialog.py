@@ -11,7 +11,7 @@ from quorate.model.base import LocalValue, Value, replace
 from quorate.model.history import PastChangeView
 from quorate.model.shown_text import counted
 from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, command_line, path_of_act
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeRequest, SeveralChanges
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 from quorate.web.pages.settings import command_to_set, label, read_value, shown_value
@@ -81,19 +81,19 @@ class Dialog(LocalValue):
         return self.title.replace("{}", self.name)
 
 
-def act_dialog(here: str, kind: str, name: str, verb: str, frame: Frame, form: Form) -> Dialog | None:
+def act_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog of an act on an object, or None if there is no such act."""
     found = next((one for one in ACTIONS.items() if one[0] == (kind, verb)), None)
     if found is None:
         return None
     (known_kind, _), action = found
-    return _act(here, known_kind, name, verb, action, frame, form)
+    return _act(here, known_kind, name, verb, action, summary, form)
 
 
-def _act(here: str, kind: Kind, name: str, verb: str, action: Action, frame: Frame, form: Form) -> Dialog:
+def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary, form: Form) -> Dialog:
     nodes = tuple(
         node.name
-        for node in frame.status.nodes
+        for node in summary.status.nodes
         if node.name != name and (node.state == "up" or node.name == form.get("to"))
     )
     choices = action.choices(nodes)
@@ -113,33 +113,33 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, frame: Fra
         query={**action.query, **(action.override_query if form.get(OVERRIDE) else {})},
         fields=chosen,
         kept={OVERRIDE: "yes"} if form.get(OVERRIDE) else {},
-        note=f"{action.note}{_votes_left(frame, name)}" if kind == "nodes" and verb in ENDS_NODE else action.note,
+        note=f"{action.note}{_votes_left(summary, name)}" if kind == "nodes" and verb in ENDS_NODE else action.note,
         role=action.role,
         typed_name=name if action.is_final else "",
         ends_object=action.ends_object,
-        undo=_undo(kind, name, verb, action, frame),
+        undo=_undo(kind, name, verb, action, summary),
         has_id=not action.is_done_by_node,
         has_override=bool(action.override) and not form.get(OVERRIDE),
     )
 
 
-def _votes_left(frame: Frame, node: str) -> str:
+def _votes_left(summary: ClusterSummary, node: str) -> str:
     """Return how many voters would be up without this node."""
-    store = frame.status.store
+    store = summary.status.store
     if node not in store.voters_up:
         return ""
     return f" Without its vote, {len(store.voters_up) - 1} voters are up. The majority is {store.majority} now."
 
 
-def _undo(kind: Kind, name: str, verb: str, action: Action, frame: Frame) -> str:
+def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
     """Return the path of the dialog that undoes an act, or an empty text if no act does that."""
     here = f"/{kind}/{quote(name)}"
     if verb == "move":
-        return _path_back([(one.name, one.owner) for one in frame.status.groups if one.name == name and one.owner])
+        return _path_back([(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner])
     return f"{here}/{action.opposite}" if action.opposite else ""
 
 
-def several_dialog(here: str, verb: str, frame: Frame, form: Form) -> Dialog | None:
+def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog of an act on the groups that the field `group` names. Return None if there is nothing to do.
 
     With the verb `move-back`, the field `to` names a node for each group.
@@ -151,13 +151,13 @@ def several_dialog(here: str, verb: str, frame: Frame, form: Form) -> Dialog | N
     if not names or len(names) != len(nodes) or action is None or action.is_final:
         return None
     forms = {name: {**form, "object": name, "to": node} for name, node in zip(names, nodes, strict=True)}
-    one = _act(here, "groups", names[0], verb, action, frame, form)
+    one = _act(here, "groups", names[0], verb, action, summary, form)
     requests = tuple(
         ChangeRequest(path="/".join(("/v1", *path_of_act("groups", name, verb))), body=action.body(given))
         for name, given in forms.items()
     )
     title = f"{action.title} back" if is_back else action.title
-    owners = sorted((group.name, group.owner) for group in frame.status.groups if group.name in forms and group.owner)
+    owners = sorted((group.name, group.owner) for group in summary.status.groups if group.name in forms and group.owner)
     opposite = f"/several/{action.opposite}?{urlencode({'group': ','.join(names)})}" if action.opposite else ""
     return replace(
         one,
@@ -217,15 +217,15 @@ def _setting_field(known: PropertyView, text: str, *, has_name: bool) -> Field:
     )
 
 
-def undo_path(frame: Frame, past: PastChangeView) -> str:
+def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
     """Return the path of the dialog that takes a past change back, or an empty text if that is not possible.
 
     Groups that the change has moved can go back if nobody has moved them later, and if their former node is up.
     """
     if past.objects:
         return f"/changes/{past.revision}/revert"
-    owners = {group.name: group.owner for group in frame.status.groups}
-    up = {node.name for node in frame.status.nodes if node.state == "up"}
+    owners = {group.name: group.owner for group in summary.status.groups}
+    up = {node.name for node in summary.status.nodes if node.state == "up"}
     left = [one for one in past.moved_groups if one.former in up and one.former != one.owner]
     return _path_back([(one.group, one.former) for one in left if owners.get(one.group) == one.owner])
 

@@ -9,7 +9,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.drills import ACTIVE, DrillKind, DrillState
 from quorate.model.shown_text import capitalized, counted, seconds
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form
 from quorate.web.pages.long_lists import MOST_ROWS
@@ -56,23 +56,25 @@ class DrillsPage(LocalValue):
     rows: tuple[DrillRow, ...]
 
 
-def drills_page(frame: Frame, found: DrillList) -> DrillsPage:
+def drills_page(summary: ClusterSummary, found: DrillList) -> DrillsPage:
     """Return the content of the page."""
-    given = frame.status.properties
+    given = summary.status.properties
     days, hour = int(str(given.get("drill_interval_days") or 0)), int(str(given.get("drill_hour") or 0))
     often = "Every day" if days == 1 else f"Every {counted(days, 'day')}"
     schedule = f"{often}, between {hour} and {hour + 1} o'clock: {KINDS[_kind(given.get('drill_kind'))][0]}."
-    return DrillsPage(schedule if days else "No drills are scheduled.", tuple(_row(frame, one) for one in found.drills))
+    return DrillsPage(
+        schedule if days else "No drills are scheduled.", tuple(_row(summary, one) for one in found.drills)
+    )
 
 
 def _kind(given: object) -> DrillKind:
     return next((kind for kind in KINDS if kind == given), "drain")
 
 
-def _row(frame: Frame, one: DrillView) -> DrillRow:
+def _row(summary: ClusterSummary, one: DrillView) -> DrillRow:
     return DrillRow(
         id=one.id,
-        at=frame.clock.when(one.at),
+        at=summary.clock.when(one.at),
         what=f"{one.kind} {one.target}",
         author=one.author or "the schedule",
         sign=_SIGNS[one.state],
@@ -83,17 +85,17 @@ def _row(frame: Frame, one: DrillView) -> DrillRow:
     )
 
 
-def drill_dialog(here: str, kind: str, frame: Frame, form: Form) -> Dialog | None:
+def drill_dialog(here: str, kind: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog that begins a drill. Return None if there is no such kind of drill."""
     known = next((one for one in KINDS if one == kind), None)
     if known is None:
         return None
     words, note = KINDS[known]
     if known == "crash":
-        names = [resource.name for group in frame.status.groups for resource in group.resources][:MOST_ROWS]
+        names = [resource.name for group in summary.status.groups for resource in group.resources][:MOST_ROWS]
         field = Field("target", "Resource", form.get("target", next(iter(names), "")), suggestions=tuple(names))
     else:
-        names = [node.name for node in frame.status.nodes]
+        names = [node.name for node in summary.status.nodes]
         field = Field("target", "Node", form.get("target", names[0]), tuple((name, name) for name in names))
     return Dialog(
         title=f"Begin a drill: {words}",

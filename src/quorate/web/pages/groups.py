@@ -11,7 +11,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.shown_text import type_title
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
-from quorate.output.frame import Frame, as_shown, is_served, is_under_way, next_owners, stranded
+from quorate.output.cluster_summary import ClusterSummary, as_shown, is_served, is_under_way, next_owners, stranded
 from quorate.output.signs import Sign, sign_of_group, sign_of_resource
 from quorate.output.times import DAY_S
 from quorate.schema.dependencies import DependencyView, GroupDependencies
@@ -20,8 +20,8 @@ from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import GroupView, NodeView, PlacesList, ReplicationView, ResourceView
 from quorate.web.pages.long_lists import MOST_ROWS
+from quorate.web.pages.remedies import Remedy, placement_remedies
 from quorate.web.pages.settings import shown_value
-from quorate.web.pages.ways_out import WayOut, ways_out
 
 MOST_COLUMNS: Final = 16
 _PLACEMENT: Final = {
@@ -71,26 +71,26 @@ class GroupRows(LocalValue):
     """The columns of the table, or none if the cluster has too many nodes for them."""
 
 
-def has_columns(frame: Frame) -> bool:
+def has_columns(summary: ClusterSummary) -> bool:
     """Return True if the list of groups can have a column for each node."""
-    return len(frame.status.nodes) <= MOST_COLUMNS and len(frame.status.groups) <= MOST_ROWS
+    return len(summary.status.nodes) <= MOST_COLUMNS and len(summary.status.groups) <= MOST_ROWS
 
 
-def group_rows(frame: Frame, places: PlacesList | None, text: str, shown: str, after: str) -> GroupRows:
+def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, shown: str, after: str) -> GroupRows:
     """Return the groups whose name, owner, state or resource type contains `text`.
 
     `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page begins after the group `after`.
     """
-    risky = stranded(frame.forecast)
-    next_nodes = next_owners(frame.forecast)
-    groups = sorted(frame.status.groups, key=lambda group: group.name)
+    risky = stranded(summary.forecast)
+    next_nodes = next_owners(summary.forecast)
+    groups = sorted(summary.status.groups, key=lambda group: group.name)
     wanted = text.casefold()
     found = [
         group
         for group in groups
         if (shown != "unserved" or not is_served(group))
         and (shown != "at-risk" or group.name in risky)
-        and (shown != "moved" or _has_moved(frame, group))
+        and (shown != "moved" or _has_moved(summary, group))
         and any(wanted in word.casefold() for word in _words(group))
     ]
     # If all groups of this page were deleted meanwhile, the page shows the last groups that are left.
@@ -100,12 +100,12 @@ def group_rows(frame: Frame, places: PlacesList | None, text: str, shown: str, a
     rows = tuple(
         GroupRow(
             group.name,
-            sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=frame.is_old),
+            sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
             group.owner,
             group.name in risky,
             next_nodes.get(group.name, ""),
             could.get(group.name, frozenset()),
-            frame.clock.when(group.since) if group.since else "",
+            summary.clock.when(group.since) if group.since else "",
             group.properties.get("priority"),
         )
         for group in page
@@ -119,14 +119,14 @@ def group_rows(frame: Frame, places: PlacesList | None, text: str, shown: str, a
         len(groups),
         sum(not is_served(group) for group in groups),
         len(risky),
-        sum(_has_moved(frame, group) for group in groups),
+        sum(_has_moved(summary, group) for group in groups),
         _summary(groups, len(risky)),
-        frame.status.nodes if places is not None else (),
+        summary.status.nodes if places is not None else (),
     )
 
 
-def _has_moved(frame: Frame, group: GroupView) -> bool:
-    return bool(group.since) and frame.clock.age_s(group.since) < DAY_S
+def _has_moved(summary: ClusterSummary, group: GroupView) -> bool:
+    return bool(group.since) and summary.clock.age_s(group.since) < DAY_S
 
 
 def _summary(groups: Iterable[GroupView], at_risk: int) -> str:
@@ -174,7 +174,7 @@ class GroupPage(LocalValue):
     is_at_risk: bool
     risk: str
     remedies: tuple[str, ...]
-    ways_out: tuple[WayOut, ...]
+    placement_remedies: tuple[Remedy, ...]
     """What would let another node take the group, if it is at risk."""
     why: tuple[str, ...]
     resources: tuple[ResourceRow, ...]
@@ -187,7 +187,7 @@ class GroupPage(LocalValue):
 
 
 def group_page(
-    frame: Frame,
+    summary: ClusterSummary,
     group: GroupView,
     found: GroupExplanation,
     dependencies: GroupDependencies,
@@ -195,31 +195,31 @@ def group_page(
     incidents: IncidentList,
 ) -> GroupPage:
     """Return the content of the page of one group."""
-    group = as_shown(group, frame.clock)
-    nodes = stranded(frame.forecast).get(group.name, [])
-    states = {node.name: node.state for node in frame.status.nodes}
+    group = as_shown(group, summary.clock)
+    nodes = stranded(summary.forecast).get(group.name, [])
+    states = {node.name: node.state for node in summary.status.nodes}
     if not is_served(group):
         risk = "" if is_under_way(group) else f"{group.name} is not online."
     else:
         risk = f"If {' or '.join(nodes)} is lost, no other node can take {group.name}." if nodes else ""
-    since = {node.name: frame.clock.when(node.since) for node in frame.status.nodes if node.since}
+    since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     ordered, lanes, lines = _in_start_order(dependencies.resources)
-    sign = sign_of_group(group.state, group.desired_state, is_old=frame.is_old)
-    taken = taken_offline(frame.clock, changes, group.name) if sign[0] == "off" else ""
+    sign = sign_of_group(group.state, group.desired_state, is_old=summary.is_old)
+    taken = taken_offline(summary.clock, changes, group.name) if sign[0] == "off" else ""
     resources = {resource.name: resource for resource in group.resources}
     return GroupPage(
         name=group.name,
         sign=(sign[0], "offline") if taken else sign,
         taken_offline=taken,
         owner=group.owner,
-        since=frame.clock.when(group.since) if group.since else "",
+        since=summary.clock.when(group.since) if group.since else "",
         is_wanted=group.desired_state == "online",
         is_at_risk=bool(nodes),
         risk=risk,
         remedies=found.what_would_help,
-        ways_out=ways_out(found, since) if nodes else (),
+        placement_remedies=placement_remedies(found, since) if nodes else (),
         why=(*found.why_not_running, *found.waits_for, *found.due_now) if not found.running else found.why_here,
-        resources=tuple(_resource_row(frame, resources[name]) for name in ordered if name in resources),
+        resources=tuple(_resource_row(summary, resources[name]) for name in ordered if name in resources),
         lanes=lanes,
         lines=lines,
         replication=group.replication,
@@ -231,18 +231,18 @@ def group_page(
             )
             for one in sorted(found.nodes, key=lambda one: one.node)
         ),
-        settings=_settings(group, len(frame.status.nodes)),
-        history=tuple(latest_lines(frame.clock, changes, incidents.incidents)),
+        settings=_settings(group, len(summary.status.nodes)),
+        history=tuple(latest_lines(summary.clock, changes, incidents.incidents)),
     )
 
 
-def _resource_row(frame: Frame, resource: ResourceView) -> ResourceRow:
+def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRow:
     return ResourceRow(
         resource.name,
         sign_of_resource(resource.state, resource.desired_state),
         type_title(resource.type),
         resource.detail or resource.last_failure or next(iter(resource.flags.values()), "") or _first_value(resource),
-        frame.clock.when(resource.changed_at) if resource.changed_at else "",
+        summary.clock.when(resource.changed_at) if resource.changed_at else "",
     )
 
 

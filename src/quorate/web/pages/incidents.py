@@ -9,7 +9,7 @@ from quorate.model.base import LocalValue
 from quorate.model.incident import IncidentEntry, IncidentNote, PhaseDurations
 from quorate.model.shown_text import readable
 from quorate.output.changes import ChangeLine, change_line, incident_line
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import headline, outcome
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
@@ -43,7 +43,7 @@ class IncidentPage(LocalValue):
     id: str
 
 
-def incident_page(frame: Frame, found: IncidentView, changes: PastChanges) -> IncidentPage:
+def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastChanges) -> IncidentPage:
     """Return the content of the report."""
     courses = []
     for one in sorted(found.groups, key=lambda one: _total_ms(one.durations)):
@@ -56,9 +56,9 @@ def incident_page(frame: Frame, found: IncidentView, changes: PastChanges) -> In
     return IncidentPage(
         headline(found),
         outcome(found),
-        frame.clock.when(found.at),
-        next((one.name for one in frame.status.nodes if one.name == found.node and one.state == "down"), ""),
-        tuple(_before(frame, found, changes)),
+        summary.clock.when(found.at),
+        next((one.name for one in summary.status.nodes if one.name == found.node and one.state == "down"), ""),
+        tuple(_before(summary, found, changes)),
         tuple(courses),
         7000.0 * step_s,
         scale,
@@ -68,13 +68,13 @@ def incident_page(frame: Frame, found: IncidentView, changes: PastChanges) -> In
     )
 
 
-def _before(frame: Frame, found: IncidentView, changes: PastChanges) -> Iterable[tuple[str, ChangeLine]]:
+def _before(summary: ClusterSummary, found: IncidentView, changes: PastChanges) -> Iterable[tuple[str, ChangeLine]]:
     change = next((one for one in changes.changes if one.record.at < found.at), None)
     if change is not None:
-        yield "Last change", change_line(frame.clock, change)
-    incident = next((one for one in frame.incidents if one.at < found.at), None)
+        yield "Last change", change_line(summary.clock, change)
+    incident = next((one for one in summary.incidents if one.at < found.at), None)
     if incident is not None:
-        yield "Last incident", incident_line(frame.clock, incident)
+        yield "Last incident", incident_line(summary.clock, incident)
 
 
 def _total_ms(durations: PhaseDurations) -> float:

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import counted, listed, readable
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.networks import PathMatrix, PathView
 from quorate.schema.objects import NetworkView
 
@@ -66,12 +66,12 @@ class NetworksPage(LocalValue):
     path: OnePath | None
 
 
-def networks_page(frame: Frame, found: PathMatrix, asked: Mapping[str, str]) -> NetworksPage:
+def networks_page(summary: ClusterSummary, found: PathMatrix, asked: Mapping[str, str]) -> NetworksPage:
     """Return the content of the page.
 
     `asked` can name one path with `from`, `to` and `over`. Without it, the page shows the path with the most losses.
     """
-    down = {node.name for node in frame.status.nodes if node.state == "down"}
+    down = {node.name for node in summary.status.nodes if node.state == "down"}
     made = _matrices(found, down)
     worst = max(found.paths, key=lambda path: (not path.heard, path.loss), default=None)
     wanted = (asked.get("from"), asked.get("to"), asked.get("over"))
@@ -80,13 +80,13 @@ def networks_page(frame: Frame, found: PathMatrix, asked: Mapping[str, str]) -> 
     order = {
         name: number
         for number, name in enumerate(
-            one.name for one in sorted(frame.status.networks, key=lambda one: one.metric) if one.role in _OF_NODES
+            one.name for one in sorted(summary.status.networks, key=lambda one: one.metric) if one.role in _OF_NODES
         )
     }
     return NetworksPage(
-        _summary(made, clean, len(frame.status.nodes) - len(down)),
+        _summary(made, clean, len(summary.status.nodes) - len(down)),
         len(clean) == len(made),
-        tuple(_row(one, order) for one in frame.status.networks),
+        tuple(_row(one, order) for one in summary.status.networks),
         made,
         _in_words(chosen, found) if chosen is not None else None,
     )

@@ -7,7 +7,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import counted
 from quorate.output.changes import ChangeLine, latest_lines
-from quorate.output.frame import Frame, node_losses
+from quorate.output.cluster_summary import ClusterSummary, node_losses
 from quorate.output.signs import Sign, sign_of_group, sign_of_node
 from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fencing import FenceDeviceList
@@ -31,25 +31,25 @@ class NodeRow(LocalValue):
     note: str
 
 
-def node_rows(frame: Frame) -> tuple[NodeRow, ...]:
+def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
     """Return all nodes."""
     return tuple(
         NodeRow(
             node.name,
             sign_of_node(node),
-            _since(frame, node),
+            _since(summary, node),
             "yes" if node.voter else "no",
             len(node.groups),
             node.version,
             _note(node),
         )
-        for node in frame.status.nodes
+        for node in summary.status.nodes
     )
 
 
-def _since(frame: Frame, node: NodeView) -> str:
+def _since(summary: ClusterSummary, node: NodeView) -> str:
     """Return when the node got into the state that its sign shows; empty if that is not known."""
-    return frame.clock.when(node.since) if node.since and not node.suspected else ""
+    return summary.clock.when(node.since) if node.since and not node.suspected else ""
 
 
 def _note(node: NodeView) -> str:
@@ -91,7 +91,7 @@ class NodePage(LocalValue):
 
 
 def node_page(
-    frame: Frame,
+    summary: ClusterSummary,
     node: NodeView,
     found: NodeExplanation,
     interfaces: InterfaceList,
@@ -99,16 +99,16 @@ def node_page(
     changes: PastChanges,
 ) -> NodePage:
     """Return the content of the page of one node."""
-    loss = next((one for one in node_losses(frame.forecast) if one.lost == node.name), None)
+    loss = next((one for one in node_losses(summary.forecast) if one.lost == node.name), None)
     goes = {step.group: step.target for step in loss.moves if step.what == "move"} if loss is not None else {}
-    known = {group.name: group for group in frame.status.groups}
+    known = {group.name: group for group in summary.status.groups}
     groups = tuple(
         HostedGroup(
             one.group,
             sign_of_group(
-                one.state, known[one.group].desired_state if one.group in known else "online", is_old=frame.is_old
+                one.state, known[one.group].desired_state if one.group in known else "online", is_old=summary.is_old
             ),
-            frame.clock.when(known[one.group].since) if one.group in known and known[one.group].since else "",
+            summary.clock.when(known[one.group].since) if one.group in known and known[one.group].since else "",
             "; ".join(one.why),
             goes.get(one.group, ""),
         )
@@ -126,7 +126,7 @@ def node_page(
     return NodePage(
         node=node,
         sign=sign_of_node(node),
-        since=_since(frame, node),
+        since=_since(summary, node),
         why=found.why_so,
         remedies=found.what_would_help,
         leaving=found.leaving,
@@ -136,8 +136,8 @@ def node_page(
         fence_devices=tuple(device.name for device in devices.devices if node.name in device.plugs),
         free=", ".join(f"{name} {free} of {node.capacity[name]}" for name, free in node.free_capacity.items()),
         loss=loss,
-        voters_left=len(set(frame.status.store.voters_up) - {node.name}),
+        voters_left=len(set(summary.status.store.voters_up) - {node.name}),
         history=tuple(
-            latest_lines(frame.clock, changes, tuple(one for one in frame.incidents if one.node == node.name))
+            latest_lines(summary.clock, changes, tuple(one for one in summary.incidents if one.node == node.name))
         ),
     )

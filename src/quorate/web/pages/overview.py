@@ -10,9 +10,9 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem
 from quorate.model.shown_text import capitalized, counted, listed
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
-from quorate.output.frame import (
+from quorate.output.cluster_summary import (
     Answer,
-    Frame,
+    ClusterSummary,
     fatal_losses,
     is_served,
     is_under_way,
@@ -106,28 +106,28 @@ def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
 
 
 def overview(
-    frame: Frame, last: IncidentView | None, changes: PastChanges, offline: Mapping[str, PastChanges]
+    summary: ClusterSummary, last: IncidentView | None, changes: PastChanges, offline: Mapping[str, PastChanges]
 ) -> Overview:
     """Return the content of the overview. `offline` has the past changes of each group of `offline_by_request`."""
-    status, placed = frame.status, dict[str, list[GroupView]]()
+    status, placed = summary.status, dict[str, list[GroupView]]()
     is_large = len(status.nodes) > MOST_NODES or len(status.groups) > MOST_GROUPS
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
-    risky = stranded(frame.forecast).keys()
+    risky = stranded(summary.forecast).keys()
     return Overview(
-        (_served_question(frame, offline), _risk_question(frame), _change_question(frame, last)),
+        (_served_question(summary, offline), _risk_question(summary), _change_question(summary, last)),
         is_large,
-        tuple(_column(frame, node, placed.get(node.name, []), risky, last, is_large) for node in status.nodes),
-        tuple(_loss_rows(frame)),
+        tuple(_column(summary, node, placed.get(node.name, []), risky, last, is_large) for node in status.nodes),
+        tuple(_loss_rows(summary)),
         tuple(problem for problem in status.problems if problem.code not in SHOWN_ELSEWHERE),
-        tuple(latest_lines(frame.clock, changes, frame.incidents)),
+        tuple(latest_lines(summary.clock, changes, summary.incidents)),
     )
 
 
-def _served_question(frame: Frame, offline: Mapping[str, PastChanges]) -> Question:
-    status, question = frame.status, "Is everything served?"
+def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> Question:
+    status, question = summary.status, "Is everything served?"
     online = sum(group.state == "online" for group in status.groups)
-    taken = {name: taken_offline(frame.clock, changes, name) for name, changes in offline.items()}
+    taken = {name: taken_offline(summary.clock, changes, name) for name, changes in offline.items()}
     known = {name: how for name, how in taken.items() if how}
     others = [group.name for group in status.groups if group.desired_state == "offline" and group.name not in known]
     text = f"{counted(online, 'group')} {'is' if online == 1 else 'are'} online."
@@ -135,10 +135,10 @@ def _served_question(frame: Frame, offline: Mapping[str, PastChanges]) -> Questi
     if others:
         names = listed(others) if len(others) <= MOST_OFFLINE else counted(len(others), "group")
         text += f" {names} {'is' if len(others) == 1 else 'are'} offline, as somebody wanted."
-    if frame.is_old:
+    if summary.is_old:
         then = "It was" if not unserved(status) else "Not all of it"
         text = text.replace(" is ", " was ").replace(" are ", " were ")
-        return Question(question, Answer("old", f"{then}, {frame.age_s:.0f} s ago."), text)
+        return Question(question, Answer("old", f"{then}, {summary.age_s:.0f} s ago."), text)
     if not status.groups:
         return Question(question, Answer("off", "There is nothing to serve yet."), "This cluster has no groups.")
     if not unserved(status):
@@ -150,15 +150,15 @@ def _served_question(frame: Frame, offline: Mapping[str, PastChanges]) -> Questi
     return Question(question, words, f"{reason or 'The page of the group says why'}. {text}", found.link, "See why")
 
 
-def _risk_question(frame: Frame) -> Question:
-    question, fatal, groups = "What is at risk?", fatal_losses(frame.forecast), stranded(frame.forecast)
+def _risk_question(summary: ClusterSummary) -> Question:
+    question, fatal, groups = "What is at risk?", fatal_losses(summary.forecast), stranded(summary.forecast)
     if fatal:
         answer = Answer("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster.", "/quorum")
         more = "Too few voters would be left for a majority."
         return Question(question, answer, more, "/quorum", "See who votes")
     if not groups:
-        if frame.is_old:
-            return Question(question, Answer("old", f"Nothing was, {frame.age_s:.0f} s ago."), "")
+        if summary.is_old:
+            return Question(question, Answer("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
         more = "After the loss of any one node, all groups run on other nodes."
         return Question(question, Answer("on", "Nothing."), more, then="Nothing was.")
     name, nodes = next(iter(groups.items()))
@@ -170,12 +170,12 @@ def _risk_question(frame: Frame) -> Question:
     return Question(question, answer, more, f"/groups/{name}", "See what would help")
 
 
-def _change_question(frame: Frame, last: IncidentView | None) -> Question:
-    question, found = "What changed last?", newest(frame.incidents, frame.clock)
+def _change_question(summary: ClusterSummary, last: IncidentView | None) -> Question:
+    question, found = "What changed last?", newest(summary.incidents, summary.clock)
     if found is None or last is None:
         return Question(question, Answer("on", "No failures are recorded."), "The last changes are listed below.")
     more = f"{capitalized(outcome(last))}."
-    if any(node.name == last.node and node.state == "down" for node in frame.status.nodes):
+    if any(node.name == last.node and node.state == "down" for node in summary.status.nodes):
         more += f" {last.node} is still down."
     return Question(
         question,
@@ -187,7 +187,7 @@ def _change_question(frame: Frame, last: IncidentView | None) -> Question:
 
 
 def _column(
-    frame: Frame,
+    summary: ClusterSummary,
     node: NodeView,
     here: list[GroupView],
     risky: AbstractSet[str],
@@ -204,18 +204,18 @@ def _column(
     placed = tuple(
         PlacedGroup(
             group.name,
-            *sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=frame.is_old),
+            *sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
             came_from=moved[group.name].former if group.name in moved and moved[group.name].owner == node.name else "",
         )
         for group in sorted(shown, key=lambda one: one.name)
     )
-    return NodeColumn(node.name, "old" if frame.is_old else sign, words, False, len(here), placed)
+    return NodeColumn(node.name, "old" if summary.is_old else sign, words, False, len(here), placed)
 
 
-def _loss_rows(frame: Frame) -> list[LossRow]:
-    store = frame.status.store
-    losses, rows = {loss.lost: loss for loss in node_losses(frame.forecast)}, list[LossRow]()
-    for node in frame.status.nodes:
+def _loss_rows(summary: ClusterSummary) -> list[LossRow]:
+    store = summary.status.store
+    losses, rows = {loss.lost: loss for loss in node_losses(summary.forecast)}, list[LossRow]()
+    for node in summary.status.nodes:
         loss = losses.get(node.name)
         left = len(set(store.voters_up) - {node.name})
         if loss is None:

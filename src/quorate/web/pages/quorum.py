@@ -5,16 +5,16 @@ from __future__ import annotations
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import listed
 from quorate.schema.quorum import LossAnswer, QuorumView, VoterView
-from quorate.web.pages.ways import ways_for
+from quorate.web.pages.quorum_choices import quorum_choices
 
 
-class OtherWay(LocalValue):
-    """A way to decide who may go on."""
+class ChoiceRow(LocalValue):
+    """A quorum that the cluster can have."""
 
     title: str
     survives: str
     link: str
-    """Empty for the present way."""
+    """Empty for the present choice."""
 
 
 class QuorumPage(LocalValue):
@@ -32,7 +32,7 @@ class QuorumPage(LocalValue):
     answer: str
     left: int
     """The number of voters that are left without those of the question."""
-    ways: tuple[OtherWay, ...]
+    choices: tuple[ChoiceRow, ...]
     takes_votes: bool
     """True if a node that is down can lose its vote."""
 
@@ -67,13 +67,13 @@ def quorum_page(found: QuorumView, asked: LossAnswer | None) -> QuorumPage:
         without=asked.without if asked is not None else (),
         answer=answer,
         left=left,
-        ways=tuple(
-            OtherWay(
-                way.title,
-                way.survives(nodes),
-                "" if (way.model, way.kind) == (found.model, found.kind) else f"/make/quorum/{way.key}",
+        choices=tuple(
+            ChoiceRow(
+                choice.title,
+                choice.survives(nodes),
+                "" if (choice.model, choice.kind) == (found.model, found.kind) else f"/make/quorum/{choice.key}",
             )
-            for way in ways_for(nodes)
+            for choice in quorum_choices(nodes)
         ),
         takes_votes=found.dynamic_votes,
     )

@@ -6,7 +6,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import type_title
 from quorate.output.changes import ChangeLine, change_lines
-from quorate.output.frame import Frame
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.property_value import value_text
 from quorate.output.signs import Sign, sign_of_resource
 from quorate.schema.dependencies import ImpactView
@@ -28,7 +28,11 @@ class ResourcePage(LocalValue):
 
 
 def resource_page(
-    frame: Frame, resource: ResourceView, found: ResourceExplanation, impact: ImpactView, changes: PastChanges
+    summary: ClusterSummary,
+    resource: ResourceView,
+    found: ResourceExplanation,
+    impact: ImpactView,
+    changes: PastChanges,
 ) -> ResourcePage:
     """Return the content of the page of one resource."""
     return ResourcePage(
@@ -38,7 +42,7 @@ def resource_page(
         explained=found,
         settings=_settings(resource.properties, resource.secrets),
         impact=impact,
-        history=change_lines(frame.clock, changes),
+        history=change_lines(summary.clock, changes),
     )
 
 

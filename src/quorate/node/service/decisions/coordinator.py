@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.control.queries.local_time import decision_time_at
+from quorate.control.local_time import decision_time_at
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime, FutureTimes

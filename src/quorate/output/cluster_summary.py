@@ -1,4 +1,4 @@
-"""The frame of every page of the console: the cluster, the three answers in one line, and how old the page is.
+"""The summary of the cluster on every page of the console: its state, the three answers, and how old they are.
 
 `quorate top` shows the same.
 """
@@ -35,7 +35,7 @@ class Answer(LocalValue):
     """The object with which the words begin."""
 
 
-class Frame(LocalValue):
+class ClusterSummary(LocalValue):
     """What every page shows."""
 
     status: ClusterStatus
@@ -82,10 +82,12 @@ class Frame(LocalValue):
         return tuple(filter(None, (served(self.status), at_risk(self.forecast), newest(self.incidents, self.clock))))
 
 
-def frame(status: ClusterStatus, me: WhoAmI, forecast: Forecast, incidents: IncidentList, clock: Clock) -> Frame:
-    """Return the frame of a page."""
+def summarize(
+    status: ClusterStatus, me: WhoAmI, forecast: Forecast, incidents: IncidentList, clock: Clock
+) -> ClusterSummary:
+    """Return the summary of the cluster for a page."""
     shown = replace(status, groups=tuple(as_shown(group, clock) for group in status.groups))
-    return Frame(shown, me, forecast, incidents.incidents, clock)
+    return ClusterSummary(shown, me, forecast, incidents.incidents, clock)
 
 
 def as_shown(group: GroupView, clock: Clock) -> GroupView:

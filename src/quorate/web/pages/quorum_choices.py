@@ -1,4 +1,4 @@
-"""The ways in which a cluster can decide who may go on, and the dialog that chooses one of them."""
+"""The quorum models that the console offers, and the dialog that sets one of them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from quorate.model.shown_text import counted
 from quorate.web.pages.dialog import Dialog, Field
 
 
-class Way(LocalValue):
+class QuorumChoice(LocalValue):
     """One quorum model with the place of its additional vote."""
 
     key: str
@@ -36,9 +36,9 @@ class Way(LocalValue):
         return f"the failure of {counted(losses, what)}" if losses else "no failure"
 
 
-WAYS: Final = (
-    Way("nodes", "Only the nodes vote", "nothing else", "node_majority"),
-    Way(
+QUORUM_CHOICES: Final = (
+    QuorumChoice("nodes", "Only the nodes vote", "nothing else", "node_majority"),
+    QuorumChoice(
         "witness",
         "A witness host votes, too",
         "a small machine outside of the cluster; run quorate witness join on it first",
@@ -48,7 +48,7 @@ WAYS: Final = (
         "Address and port of the witness host",
         "192.0.2.50:7410",
     ),
-    Way(
+    QuorumChoice(
         "folder",
         "A shared folder votes, too",
         "a folder on a share that every node mounts under the same path",
@@ -58,7 +58,7 @@ WAYS: Final = (
         "Folder",
         "/srv/quorum",
     ),
-    Way(
+    QuorumChoice(
         "disk",
         "A shared disk votes, too",
         "a small disk that all nodes reach, with SCSI-3 persistent reservations",
@@ -68,7 +68,7 @@ WAYS: Final = (
         "Device",
         "/dev/disk/by-id/...",
     ),
-    Way(
+    QuorumChoice(
         "share",
         "A record on a share decides",
         "a folder on a share that both nodes mount",
@@ -79,7 +79,7 @@ WAYS: Final = (
         "/mnt/share/quorum",
         only_two=True,
     ),
-    Way(
+    QuorumChoice(
         "s3",
         "A record in a bucket decides",
         "a bucket of Amazon S3 or of a similar service",
@@ -90,7 +90,7 @@ WAYS: Final = (
         "s3://BUCKET/PREFIX?region=NAME",
         only_two=True,
     ),
-    Way(
+    QuorumChoice(
         "azure",
         "A record in Azure decides",
         "a container of Azure Blob Storage",
@@ -104,15 +104,15 @@ WAYS: Final = (
 )
 
 
-def ways_for(nodes: int) -> tuple[Way, ...]:
-    """Return the ways that a cluster with this number of nodes can choose."""
-    return tuple(way for way in WAYS if nodes == 2 or not way.only_two)
+def quorum_choices(nodes: int) -> tuple[QuorumChoice, ...]:
+    """Return the choices that a cluster with this number of nodes can choose."""
+    return tuple(choice for choice in QUORUM_CHOICES if nodes == 2 or not choice.only_two)
 
 
-def quorum_dialog(here: str, way: Way, form: Mapping[str, str]) -> Dialog:
-    """Return the dialog that chooses a way."""
-    place = form.get(way.option, "") if way.option else ""
-    option = (f"--{way.option}", place) if way.option else ()
+def quorum_dialog(here: str, choice: QuorumChoice, form: Mapping[str, str]) -> Dialog:
+    """Return the dialog that sets the chosen quorum."""
+    place = form.get(choice.option, "") if choice.option else ""
+    option = (f"--{choice.option}", place) if choice.option else ()
     return Dialog(
         title="Set {}",
         name="the quorum",
@@ -120,10 +120,12 @@ def quorum_dialog(here: str, way: Way, form: Mapping[str, str]) -> Dialog:
         path="/v1/quorum",
         here=here,
         back="/quorum",
-        command=shlex.join(("quorate", "quorum", "set", way.model, *option, "--wait")),
+        command=shlex.join(("quorate", "quorum", "set", choice.model, *option, "--wait")),
         section="quorum",
-        body={"model": way.model, **({way.option: place} if way.option else {})},
-        fields=(Field(way.option, way.question, place, hint=f"such as {way.example}"),) if way.option else (),
-        note=f"{way.title}. Groups keep running while the votes change.",
+        body={"model": choice.model, **({choice.option: place} if choice.option else {})},
+        fields=(Field(choice.option, choice.question, place, hint=f"such as {choice.example}"),)
+        if choice.option
+        else (),
+        note=f"{choice.title}. Groups keep running while the votes change.",
         role="administrator",
     )

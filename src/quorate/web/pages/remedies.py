@@ -11,10 +11,10 @@ from quorate.model.shown_text import counted
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
 
-MOST_WAYS: Final = 3
+MOST_REMEDIES: Final = 3
 
 
-class WayOut(LocalValue):
+class Remedy(LocalValue):
     """One thing that would help."""
 
     words: str
@@ -23,36 +23,38 @@ class WayOut(LocalValue):
     is_dialog: bool = False
 
 
-def ways_out(found: GroupExplanation, since: Mapping[str, str]) -> tuple[WayOut, ...]:
-    """Return the simplest ways that let a further node take the group.
+def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tuple[Remedy, ...]:
+    """Return the simplest remedies that let a further node take the group.
 
     `since` contains the time from which each node has its present state.
     """
-    ways = list[WayOut]()
+    remedies = list[Remedy]()
     limited: dict[str, list[str]] = {}
     for candidate, reason in _reasons(found.nodes):
         node, page = candidate.node, f"/nodes/{quote(candidate.node)}"
         match reason.code:
             case "node_down":
                 at = f": down since {since[node]}" if since.get(node) else ": it is down"
-                ways.append(WayOut(f"Repair {node}{at}.", page, f"See {node}"))
+                remedies.append(Remedy(f"Repair {node}{at}.", page, f"See {node}"))
             case "node_paused" | "node_draining":
-                ways.append(WayOut(f"Resume {node}, which gets no groups now.", f"{page}/resume", "Resume…", True))
+                remedies.append(Remedy(f"Resume {node}, which gets no groups now.", f"{page}/resume", "Resume…", True))
             case "node_in_maintenance":
                 end = f"{page}/end-maintenance"
-                ways.append(WayOut(f"End the maintenance of {node}.", end, "End the maintenance…", True))
+                remedies.append(Remedy(f"End the maintenance of {node}.", end, "End the maintenance…", True))
             case "lacks_capacity":
-                ways.append(WayOut(f"Make room on {node}: {reason.subject}, {reason.detail}.", page, f"See {node}"))
+                remedies.append(Remedy(f"Make room on {node}: {reason.subject}, {reason.detail}.", page, f"See {node}"))
             case "not_possible_owner":
                 limited.setdefault(reason.subject, []).append(node)
             case "anti_affinity":
-                ways.append(WayOut(f"Move the group of class {reason.subject} away from {node}.", page, f"See {node}"))
+                remedies.append(
+                    Remedy(f"Move the group of class {reason.subject} away from {node}.", page, f"See {node}")
+                )
             case _:
                 pass
     for resource, nodes in limited.items():
         words = f"Let {resource} run on more nodes: {counted(len(nodes), 'node')} cannot run it now."
-        ways.insert(1, WayOut(words, f"/resources/{quote(resource)}/change", "Change its nodes…", True))
-    return tuple(ways[:MOST_WAYS])
+        remedies.insert(1, Remedy(words, f"/resources/{quote(resource)}/change", "Change its nodes…", True))
+    return tuple(remedies[:MOST_REMEDIES])
 
 
 def _reasons(candidates: Iterable[CandidateView]) -> Iterable[tuple[CandidateView, ReasonView]]:

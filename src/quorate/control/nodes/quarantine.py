@@ -1,0 +1,22 @@
+"""The command that ends the quarantine of a node. `core.membership.quarantine` decides when it begins."""
+
+from __future__ import annotations
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.lookup import find_node, require
+from quorate.core.cluster_view import ClusterView
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.records import guard
+
+
+def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+    """Clear the recorded failures of a node, so that the cluster can admit the node at once. See behaviours 02 §6."""
+    node = require(find_node, view, name)
+    known = view.node_failures.get(node.node)
+    done = ChangeResult(id=str(node.node), name=node.name)
+    if known is None or not known.record.failures:
+        return no_change(replace(done, changed=False))
+    key = f"{keys.NODE_FAILURES}{node.node}"
+    change = Change((guard(key, known),), (put(key, replace(known.record, failures=())),), done)
+    return audited(change, change_context, "clear-quarantine", "node")
