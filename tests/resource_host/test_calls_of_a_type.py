@@ -17,7 +17,6 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.secret import resource_binding
 from quorate.resource_host.lifecycle import phases
-from quorate.resource_host.lifecycle.context import InstanceContext
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication
 from quorate.runtime.overriding import override
@@ -162,4 +161,4 @@ async def test_secret_with_a_wrong_form_keeps_a_resource_offline(value: Property
     secrets = {name: keys.seal(value, resource_binding("r", name), "1")}
     instance = Instance(Open("r", "generic_application", "a", {}, secrets=secrets), GenericApplication, {}, host)
     with pytest.raises(CannotComeOnlineAnywhere, match="set it again"):
-        await InstanceContext(instance, host).secret(name)
+        await instance._context.secret(name)

@@ -16,7 +16,6 @@ from quorate.adapters.sealing import new_key, read_keyring_text
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.secret import resource_binding
 from quorate.model.secret_rule import is_secret_name
-from quorate.resource_host.lifecycle.context import InstanceContext
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import BUILT_IN, find_type
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
@@ -63,14 +62,14 @@ async def test_secret_of_a_built_in_type_is_hidden_once_it_was_read(kind: str, d
     is_list = definition.kind is PropertyKind.STRINGS
     assert definition.form is (PropertyForm.ENVIRONMENT if is_list else PropertyForm.ANY)
     host, spec = QuietHost(KEYS), opened(kind, {}, {definition.name: ["anna=hush-7"] if is_list else "hush-7"})
-    await InstanceContext(Instance(spec, find_type(kind), {}, host), host).secret(definition.name)
+    await Instance(spec, find_type(kind), {}, host)._context.secret(definition.name)
     line = LogRecord("r", "info", "anna has hush-7", 0.0)
     assert host.known_secrets.hide_in_report(line) == LogRecord("r", "info", "anna has ***", 0.0)
 
 
 async def test_value_that_a_newer_type_has_made_secret_still_reaches_the_resource() -> None:
     host, spec = QuietHost(), Open("r", "generic_application", "a", {"secret_environment": ["PIN=hush"]})
-    context = InstanceContext(Instance(spec, find_type(spec.type_name), {}, host), host)
+    context = Instance(spec, find_type(spec.type_name), {}, host)._context
     assert await context.secret("secret_environment") == ["PIN=hush"]
 
 

@@ -11,8 +11,7 @@ from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.lifecycle.context import ResourceHost
-from quorate.resource_host.lifecycle.instance import Instance
+from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,

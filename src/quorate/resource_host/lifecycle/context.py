@@ -10,18 +10,17 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping
-from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Protocol
 
 from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
 from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
+from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -35,13 +34,11 @@ from quorate.sdk.resource_type import (
     Context,
     Failure,
     LogLevel,
+    ResourceType,
 )
 from quorate.sdk.stored_values import StoredValues
 from quorate.sdk.units import Units
-from quorate.wire.host_channel import FailureKind, ReplicaReport, State
-
-if TYPE_CHECKING:
-    from quorate.resource_host.lifecycle.instance import Instance
+from quorate.wire.host_channel import FailureKind, Open
 
 LOG_TEXT_LIMIT: Final = 500
 """The longest text of a log line from a resource type, in characters (behaviours 04 §4)."""
@@ -53,61 +50,45 @@ PROGRESS_REPORTS: Final = (100, 1.0)
 """The most progress reports of one resource that count, and the number of seconds for which this limit holds."""
 
 
-class ResourceHost(Protocol):
-    """The part of a resource host that an instance needs."""
+class HostOfContext(Protocol):
+    """The part of a resource host that a context needs."""
 
     calls: CallTable
     secret_keys: SecretKeys
     known_secrets: KnownSecrets
-    start_notes: StartNotes
-
-    def report(self, state: State | ReplicaReport) -> None:
-        """Send the state of a resource to every connected service."""
-        ...
-
-    def replica_file(self, resource_id: str) -> Path:
-        """Return the path of the file with what this node must know about its replica of a resource."""
-        ...
 
     def log(self, resource_id: str, level: LogLevel, text: str) -> None:
         """Send a line to the cluster log."""
         ...
 
-    def facilities(self, instance: Instance) -> Facilities:
-        """Return the objects with which a resource type starts programs, adds addresses and so on."""
-        ...
 
-    def held(self, resource_id: str, *, held: bool) -> None:
-        """Note if a program or address of the resource may exist."""
-        ...
+class InstanceOfContext(Protocol):
+    """The part of an instance that its resource type can reach through the context."""
 
-    def release_locks(self, instance: Instance) -> None:
-        """Release the locks that the programs of a resource have taken."""
-        ...
+    resource_id: str
+    spec: Open
+    properties: Mapping[str, PropertyValue]
+    secrets: Mapping[str, Secret]
+    token: int
+    moves_to: str
+    found: str
+    reports: ProgramReports
 
-    async def register_other_changes(self, instance: Instance) -> None:
-        """Tell the sentinel that the resource may change its node in ways that only its type can undo.
+    @property
+    def kind(self) -> type[ResourceType]: ...
 
-        Raises HoldRefused.
-        """
-        ...
+    def handle_event(self, event: phases.Event) -> None: ...
 
-    async def release_other_changes(self, instance: Instance) -> None:
-        """Tell the sentinel that the type has undone all changes of the resource."""
-        ...
-
-    async def end_by_force(self, resource_id: str) -> None:
-        """End all programs, addresses and units of a resource without the code of its type. Raises OSError."""
-        ...
+    def log(self, text: str, *, level: LogLevel = "info") -> None: ...
 
 
 class InstanceContext(Context):
     """Implements the context that the resource type of one instance gets."""
 
-    def __init__(self, instance: Instance, resource_host: ResourceHost) -> None:
+    def __init__(self, instance: InstanceOfContext, resource_host: HostOfContext, facilities: Facilities) -> None:
         self._instance = instance
         self._resource_host = resource_host
-        self._facilities = resource_host.facilities(instance)
+        self._facilities = facilities
         self._progress_reports = Allowance(*PROGRESS_REPORTS)
 
     @property

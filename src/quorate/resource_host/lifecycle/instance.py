@@ -11,15 +11,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
-from typing import Any, Final, assert_never
+from pathlib import Path
+from typing import Any, Final, Protocol, assert_never
 
 from quorate.model.base import replace
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
+from quorate.resource_host.facilities.of_resource import Facilities
+from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resource_host.lifecycle import phases, state_machine
-from quorate.resource_host.lifecycle.context import LOG_LINES, LOG_TEXT_LIMIT, InstanceContext, ResourceHost
+from quorate.resource_host.lifecycle.context import LOG_LINES, LOG_TEXT_LIMIT, HostOfContext, InstanceContext
 from quorate.resource_host.lifecycle.health_check import RepeatedCheck
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.resource_host.lifecycle.replica import HostedReplica
@@ -48,6 +51,47 @@ from quorate.wire.host_channel import ControlAnswer, FailureKind, Open, ReplicaR
 
 SEARCH_SUFFIX: Final = "~"
 """The end of the id under which an agent is asked for leftovers, beside the instance of the resource itself."""
+
+
+class ResourceHost(HostOfContext, Protocol):
+    """The part of a resource host that an instance needs."""
+
+    start_notes: StartNotes
+
+    def report(self, state: State | ReplicaReport) -> None:
+        """Send the state of a resource to every connected service."""
+        ...
+
+    def replica_file(self, resource_id: str) -> Path:
+        """Return the path of the file with what this node must know about its replica of a resource."""
+        ...
+
+    def facilities(self, instance: Instance) -> Facilities:
+        """Return the objects with which a resource type starts programs, adds addresses and so on."""
+        ...
+
+    def held(self, resource_id: str, *, held: bool) -> None:
+        """Note if a program or address of the resource may exist."""
+        ...
+
+    def release_locks(self, instance: Instance) -> None:
+        """Release the locks that the programs of a resource have taken."""
+        ...
+
+    async def register_other_changes(self, instance: Instance) -> None:
+        """Tell the sentinel that the resource may change its node in ways that only its type can undo.
+
+        Raises HoldRefused.
+        """
+        ...
+
+    async def release_other_changes(self, instance: Instance) -> None:
+        """Tell the sentinel that the type has undone all changes of the resource."""
+        ...
+
+    async def end_by_force(self, resource_id: str) -> None:
+        """End all programs, addresses and units of a resource without the code of its type. Raises OSError."""
+        ...
 
 
 class Instance:
@@ -85,7 +129,7 @@ class Instance:
         self._waiting_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
         self.resource = phases.HostedResource(_intervals(spec, kind), since_s=boot_time_s(), maintained=spec.maintained)
         self._log_lines = Allowance(*LOG_LINES)
-        self._context = InstanceContext(self, resource_host)
+        self._context = InstanceContext(self, resource_host, resource_host.facilities(self))
         self._type = kind(self._context)
         self._calls = TypeCalls(self.resource_id, resource_host.calls, resource_host.log, spec.deadlock_timeout_ms)
         self._end = TypeEnd(
