@@ -11,6 +11,7 @@ from typing import cast
 import pytest
 from twins.store_memory import Fault, MemoryStore
 
+from quorate.core.authority import purposes
 from quorate.core.authority.step_context import Answered, CommitRequest, NotExecuted, ReadRequest, Unknown
 from quorate.core.authority.timings import FAST
 from quorate.model.records import (
@@ -35,9 +36,9 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
 
-READ = ReadRequest("renew", ("member/1",))
+READ = ReadRequest(purposes.RenewLease(), ("member/1",))
 HASTY = replace(FAST, store_election_s=0.001)
-COMMIT = CommitRequest("mark 2", (Absent("a"),), (Put("a", b"1"),))
+COMMIT = CommitRequest(purposes.Suspect(2), (Absent("a"),), (Put("a", b"1"),))
 
 
 @pytest.fixture
@@ -243,7 +244,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
     ("request_", "answered"),
     [
         (COMMIT, True),
-        (CommitRequest("note", (Absent("b"),), (Put("a", b"1"),)), False),  # a second execution would do harm
+        (CommitRequest(purposes.Join(), (Absent("b"),), (Put("a", b"1"),)), False),  # a second execution would do harm
     ],
 )
 async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(

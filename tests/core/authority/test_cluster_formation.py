@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.cluster_formation import Formation
 from quorate.core.authority.messages import Heard, Peer, Report
@@ -26,7 +27,7 @@ class World:
         self.revision = 1
         self.formation = Formation(self.now)
         self.heard: tuple[Heard, ...] = ()
-        self.busy: frozenset[str] = frozenset()
+        self.busy: frozenset[purposes.Purpose] = frozenset()
         self.confirms = True
         """True if the sentinel confirms at once that it acknowledges nobody."""
         self.write(keys.COORDINATOR, CoordinatorRecord(node=coordinator, epoch=3))
@@ -67,13 +68,13 @@ class World:
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
         outcome = Answered(self.now, Committed(Position(1, revision), succeeded=True))
-        self.formation.answered("suspect", f"{node}.a", outcome, self.now)
+        self.formation.answered(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
 
 
 def test_starting_node_suspects_the_coordinator_only_after_the_suspicion_time() -> None:
     world = World()
     assert world.step(FAST.suspicion_s * 0.9) == []
-    assert [request.purpose for request in world.step(FAST.suspicion_s * 0.2)] == ["form suspect 2.a"]
+    assert [request.purpose for request in world.step(FAST.suspicion_s * 0.2)] == [purposes.SuspectBeforeForming("2.a")]
 
 
 def test_starting_node_suspects_nobody_until_its_sentinel_stops_acknowledging() -> None:
@@ -95,7 +96,7 @@ def test_node_forms_the_cluster_only_when_the_wait_after_its_suspicion_is_over()
     world.suspicion_answered(2)
     assert world.step(FAST.declaration_wait_s * 0.99) == []
     (commit,) = world.step(FAST.declaration_wait_s * 0.02)
-    assert commit.purpose == "form"
+    assert commit.purpose == purposes.Form()
     assert {guard.key for guard in commit.guards} == {keys.COORDINATOR, *(keys.member(node) for node in range(1, 6))}
 
 
@@ -118,7 +119,7 @@ def test_wait_starts_again_when_another_node_becomes_coordinator() -> None:
     world.member(2, up=False)
     world.write(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=4))
     (request,) = world.step(FAST.declaration_wait_s * 1.1)
-    assert request.purpose == "form suspect 3.a"
+    assert request.purpose == purposes.SuspectBeforeForming("3.a")
 
 
 @pytest.mark.parametrize(
@@ -133,7 +134,7 @@ def test_starting_node_forms_the_cluster_only_if_a_condition_of_rule_13_is_met(u
 
 def test_node_forms_the_cluster_without_a_further_wait_after_a_clean_shutdown() -> None:
     world = World(up=())
-    assert [request.purpose for request in world.step(FAST.suspicion_s)] == ["form"]
+    assert [request.purpose for request in world.step(FAST.suspicion_s)] == [purposes.Form()]
 
 
 def test_suspicion_stays_when_an_attempt_of_unknown_outcome_is_made_void() -> None:
@@ -142,8 +143,8 @@ def test_suspicion_stays_when_an_attempt_of_unknown_outcome_is_made_void() -> No
     world.step(FAST.suspicion_s)
     world.suspicion_answered(2)
     world.step(FAST.declaration_wait_s * 1.01)
-    world.formation.answered("form", "", Unknown(), world.now)
-    settle = next(request for request in world.step() if request.purpose == "settle form")
+    world.formation.answered(purposes.Form(), Unknown(), world.now)
+    settle = next(request for request in world.step() if request.purpose == purposes.SettleForming())
     (write,) = settle.writes
     assert isinstance(write, Put)
     assert decode(write.value, MemberRecord).suspicion is not None
@@ -161,7 +162,9 @@ def test_coordinator_that_cleared_the_suspicion_is_suspected_again_after_one_wai
     world.member(2, up=True)
     assert world.step() == []
     assert world.step(FAST.declaration_wait_s * 0.9) == []
-    assert [request.purpose for request in world.step(FAST.declaration_wait_s * 0.2)] == ["form suspect 2.a"]
+    assert [request.purpose for request in world.step(FAST.declaration_wait_s * 0.2)] == [
+        purposes.SuspectBeforeForming("2.a")
+    ]
 
 
 def test_starting_node_does_not_wait_for_a_coordinator_that_was_confirmed_off() -> None:
@@ -185,5 +188,5 @@ def test_node_forms_the_cluster_only_if_an_unseen_coordinator_record_is_absent()
     world = World(up=())
     del world.view.members[2]
     (commit,) = world.step(FAST.suspicion_s)
-    assert commit.purpose == "form"
+    assert commit.purpose == purposes.Form()
     assert Absent(keys.member(2)) in commit.guards

@@ -12,6 +12,7 @@ from quorate.control.execution.change import ChangeContext
 from quorate.control.groups.group import group_online
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_off
+from quorate.core.authority import purposes
 from quorate.core.authority.step_context import Answered, CommitRequest
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
@@ -74,7 +75,8 @@ class ReplicatedCluster(SmallCluster):
             elif isinstance(wanted, CommitRequest) and all(map(self.holds, wanted.guards)):
                 self.commit(wanted.guards, wanted.writes)
                 answered = Answered(self.now, Committed(Position(1, self.view.position.revision), succeeded=True))
-                group_owner.replicas.answered(wanted, answered)
+                assert isinstance(wanted.purpose, purposes.ReportReplica)
+                group_owner.replicas.answered(wanted.purpose.resource, wanted, answered)
         return busy
 
     def _report(self, node: int, group_owner: GroupOwner) -> None:

@@ -7,6 +7,7 @@ from in_memory.small_views import Cluster
 from twins.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 
 from quorate.control.nodes.properties import weight_problems
+from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST
@@ -313,7 +314,7 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
         )  # fmt: skip
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order
-        asked_for += [request for request in made.requests if request.purpose == "admit 3"]
+        asked_for += [request for request in made.requests if request.purpose == purposes.Admit(3)]
     assert asked_for
     listing = Unchanged(f"{keys.SPEC_NODE}3", cluster.view.nodes[3].revision)
     assert all(listing in getattr(request, "guards", ()) for request in asked_for)

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from in_memory.small_views import Cluster
 
+from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST
@@ -91,12 +92,12 @@ def test_node_that_never_reported_its_software_counts_as_the_first_release() -> 
 # ---------------------------------------------------------------- at admission
 
 
-def admissions(cluster: Cluster, node: int) -> list[str]:
+def admissions(cluster: Cluster, node: int) -> list[purposes.Admit]:
     """Return the coordinator's admission requests for a node that is heard, acknowledges it and asks to be admitted."""
     peer = Heard(Peer(node, f"{node}.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
     membership = Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
     order = Order(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
-    asked: list[str] = []
+    asked: list[purposes.Admit] = []
     for now in (0.0, 0.01, 0.02, 0.03):
         report = Report(
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
@@ -105,7 +106,7 @@ def admissions(cluster: Cluster, node: int) -> list[str]:
         cluster.view.authority.barred = barred(cluster.view, now)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order
-        asked += [request.purpose for request in made.requests if request.purpose.startswith("admit")]
+        asked += [request.purpose for request in made.requests if isinstance(request.purpose, purposes.Admit)]
     return asked
 
 

@@ -1,6 +1,6 @@
 """The command `scripts/simulate`, which runs simulated clusters in parallel.
 
-After a failure, `scripts/simulate` prints the command that repeats the first failed cluster. `sim.run` checks the
+After a failure, `scripts/simulate` prints the command that repeats the first failed cluster. `simulator.run` checks the
 result of each cluster.
 """
 

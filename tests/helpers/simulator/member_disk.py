@@ -1,7 +1,7 @@
 """Simulate a node's member of the database: how far the log on its disk goes, and whether the member may vote.
 
-The database itself is one engine (`sim.store`). This module simulates that every acknowledged write is on a majority of
-disks, and that a disk can be replaced by an older copy. The simulated member follows the same rules as
+The database itself is one engine (`simulator.store`). This module simulates that every acknowledged write is on a
+majority of disks, and that a disk can be replaced by an older copy. The simulated member follows the same rules as
 `node.etcd.member_age`.
 """
 

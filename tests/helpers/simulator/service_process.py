@@ -177,7 +177,7 @@ class SimService:
                 case Note(rule=rule, branch=branch):
                     world.counts[(rule, branch)] += 1
                 case ReplicaOrder():
-                    pass  # the simulated groups have no replicas: `sim.replication` tests these rules
+                    pass  # the simulated groups have no replicas: `simulator.replication` tests these rules
                 case Prepare() | NeedHost() | Settled():
                     pass
                 case Decided(assignment=assignment):

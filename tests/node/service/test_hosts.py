@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from in_memory.task_context import REPORT
 
+from quorate.core.authority import purposes
 from quorate.core.authority.membership import HOST_WAIT_S, Membership
 from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
@@ -86,9 +87,9 @@ class Node:
                 case HostCommand(command=command):
                     self.commands.append(command)
                     self.fleet.command(command)
-                case StoreRequest(request=CommitRequest(purpose="facts", writes=writes)):
+                case StoreRequest(request=CommitRequest(purpose=purposes.ReportGroups(), writes=writes)):
                     self.facts += [decode(w.value, GroupFact, w.key) for w in writes if isinstance(w, Put)]
-                case StoreRequest(request=CommitRequest(purpose="join", writes=writes)):
+                case StoreRequest(request=CommitRequest(purpose=purposes.Join(), writes=writes)):
                     self.joins += [w.key for w in writes if isinstance(w, Put)]
                 case NeedHost(host=host):
                     self.fleet.connection(host)

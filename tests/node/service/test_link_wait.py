@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 from in_memory.task_context import REPORT, GivenContext, logged
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order
@@ -86,7 +87,7 @@ async def test_node_waits_for_links_no_longer_than_the_limit(capsys: pytest.Capt
     assert start.wait.problem is None
 
 
-def asked(membership: Membership, view: AuthorityView, now: float) -> set[str]:
+def asked(membership: Membership, view: AuthorityView, now: float) -> set[purposes.Purpose]:
     report = replace(REPORT, serial=9, now=now, incarnation="", lease_until=0.0, order=Order(0))
     step = membership.step(now, view, report, frozenset())
     return {request.purpose for request in step.requests if isinstance(request, CommitRequest)}
@@ -101,8 +102,8 @@ def test_node_can_ask_for_admission_but_not_form_a_cluster_before_links_are_up()
     membership = Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
     membership.links_up = False
     for now in (0.1, 1.0, 5.0):
-        assert asked(membership, view, now) == {"join"}
+        assert asked(membership, view, now) == {purposes.Join()}
     membership.links_up = True
-    assert "form" not in asked(membership, view, 5.0 + FAST.suspicion_s * 0.9)
+    assert purposes.Form() not in asked(membership, view, 5.0 + FAST.suspicion_s * 0.9)
     asked(membership, view, 5.0 + FAST.suspicion_s)
-    assert "form" in asked(membership, view, 5.1 + FAST.suspicion_s)
+    assert purposes.Form() in asked(membership, view, 5.1 + FAST.suspicion_s)

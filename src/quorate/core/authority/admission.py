@@ -11,6 +11,7 @@ written.
 
 from __future__ import annotations
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import Answered, Outcome, StepContext, put_member
@@ -130,7 +131,7 @@ class Admissions:
             place,
             *context.view.listing(node),
         )
-        if context.commit(f"admit {node}", guards, (put_member(admitted), Delete(keys.join(node)))):
+        if context.commit(purposes.Admit(node), guards, (put_member(admitted), Delete(keys.join(node)))):
             context.note(11, "repeat admission" if candidate.unsettled else "admit", node)
             candidate.unsettled = Unsettled(
                 "admission", candidate.peer, coordinator.record.epoch, keys.join(node), known.revision
@@ -140,13 +141,13 @@ class Admissions:
     def _withdraw(candidate: Candidate, known: Known[JoinRequest], context: StepContext) -> None:
         """Delete the join request, so that an admission of unknown outcome can never be executed (rule 8)."""
         node = candidate.peer.node
-        if f"admit {node}" not in context.busy and context.commit(
-            f"withdraw {node}", (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)
+        if purposes.Admit(node) not in context.busy and context.commit(
+            purposes.WithdrawAdmission(node), (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)
         ):
             context.note(8, "consume join request", node)
 
     def answered(self, node: int, outcome: Outcome) -> None:
-        """Process the outcome of a request with the purpose `admit` or `withdraw` about `node`."""
+        """Process the outcome of the admission of `node`, or of its withdrawal."""
         for candidate in self.candidates.values():
             if candidate.peer.node != node:
                 continue

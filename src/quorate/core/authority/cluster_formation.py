@@ -10,6 +10,7 @@ form the cluster.
 
 from __future__ import annotations
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.failure_detection import QUIET_AFTER_CLEARING_WAITS
 from quorate.core.authority.messages import Peer, Unsettled
@@ -122,7 +123,7 @@ class Formation:
         wait for the suspected node for some time.
         """
         unsettled = self.unsettled
-        if unsettled is None or "form" in context.busy:
+        if unsettled is None or purposes.Form() in context.busy:
             return
         if context.view.is_past(unsettled.guarded_key, unsettled.guarded_revision):
             context.note(8, "forming settled by the view", unsettled.peer.node)
@@ -131,7 +132,7 @@ class Formation:
         known = context.view.members.get(unsettled.peer.node)
         if known is not None and unsettled.guarded_key == keys.member(unsettled.peer.node):
             guards = (Unchanged(unsettled.guarded_key, known.revision),)
-            if context.commit("settle form", guards, (put_member(known.record),)):
+            if context.commit(purposes.SettleForming(), guards, (put_member(known.record),)):
                 context.note(8, "consume forming", known.record.node)
 
     @staticmethod
@@ -173,7 +174,7 @@ class Formation:
             Unchanged(keys.member(old.record.node), old.revision),
         )
         if old.record.suspicion is not None:
-            if context.commit(f"form suspect {old.record.incarnation}", guards, ()):
+            if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, ()):
                 self._adopting = old.revision
             return
         self._count += 1
@@ -182,7 +183,7 @@ class Formation:
             id=f"{context.incarnation}.f{self._count}", author=context.node, epoch=coordinator.record.epoch
         )
         suspected = replace(record, suspicion=suspicion)
-        if context.commit(f"form suspect {old.record.incarnation}", guards, (put_member(suspected),)):
+        if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, (put_member(suspected),)):
             self._adopting = 0
 
     def _commit(
@@ -233,7 +234,7 @@ class Formation:
                 stopped_at_s=context.stop_time(record.node) or context.wall_s - (context.now - self.quiet_since),
             )
             writes.append(put_member(down))
-        if not context.commit("form", tuple(guards), tuple(writes)):
+        if not context.commit(purposes.Form(), tuple(guards), tuple(writes)):
             return
         context.note(13, why, context.node)
         if old is not None:
@@ -241,14 +242,23 @@ class Formation:
                 "forming", peer_of(old.record), view.epoch, keys.member(old.record.node), old.revision
             )
 
-    def answered(self, purpose: str, subject: str, outcome: Outcome, now: float) -> None:
+    def answered(
+        self,
+        purpose: purposes.SuspectBeforeForming | purposes.Form | purposes.SettleForming,
+        outcome: Outcome,
+        now: float,
+    ) -> None:
         """Process the outcome of the suspicion, the forming transaction, or the write that makes the transaction void.
 
         The wait before forming begins when the database confirms the suspicion (rule 5).
         """
         match outcome:
-            case Answered(result=Committed() as result) if purpose == "suspect":
-                if result.succeeded and self._suspected is not None and self._suspected.incarnation == subject:
+            case Answered(result=Committed() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
+                if (
+                    result.succeeded
+                    and self._suspected is not None
+                    and self._suspected.incarnation == purpose.incarnation
+                ):
                     self._wait_began_at = now
                     self._written_revision = self._adopting or result.position.revision
             case Answered():

@@ -6,6 +6,7 @@ to leave the cluster.
 
 from __future__ import annotations
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.connectivity import OrderOut, Remedy, Resign, remedy
 from quorate.core.authority.messages import Peer
@@ -90,7 +91,7 @@ class Handover:
             context.due(due)
             return
         guards = (Unchanged(keys.COORDINATOR, known.revision), *context.own_guard())
-        if context.commit("take over", guards, (put_coordinator(node, epoch + 1),)):
+        if context.commit(purposes.TakeOver(), guards, (put_coordinator(node, epoch + 1),)):
             context.note(12, why, known.record.node)
 
     @staticmethod
@@ -102,7 +103,7 @@ class Handover:
         """
         node = successor.record.node
         guards = (Unchanged(keys.COORDINATOR, known.revision), Unchanged(keys.member(node), successor.revision))
-        if context.commit("take over", guards, (put_coordinator(node, known.record.epoch + 1),)):
+        if context.commit(purposes.TakeOver(), guards, (put_coordinator(node, known.record.epoch + 1),)):
             context.note(12, "hand the role over", node)
 
     def _rank(self, context: StepContext, released: CoordinatorRecord) -> int:

@@ -10,6 +10,7 @@ causes a wrong stage.
 
 from __future__ import annotations
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
@@ -236,7 +237,7 @@ class Suspicions:
         guards = (Unchanged(keys.COORDINATOR, coordinator.revision), Unchanged(keys.member(peer.node), known.revision))
         adoptable = record.suspicion is not None and (record.suspicion.must_leave or not suspicion.must_leave)
         if adoptable:
-            if context.commit(f"suspect {peer.node}", guards, ()):
+            if context.commit(purposes.Suspect(peer.node), guards, ()):
                 suspicion.adopting = known.revision
                 context.note(5, "adopt suspicion", peer.node)
             return
@@ -258,7 +259,7 @@ class Suspicions:
             boot_id=record.boot_id,
             at_s=record.at_s,
         )
-        if context.commit(f"suspect {peer.node}", guards, (put_member(suspected),)):
+        if context.commit(purposes.Suspect(peer.node), guards, (put_member(suspected),)):
             suspicion.adopting = 0
             context.note(5, "order to leave" if suspicion.must_leave else "record suspicion", peer.node)
 
@@ -289,7 +290,7 @@ class Suspicions:
         if takeover:
             guards = (*guards, *context.own_guard())
             writes = (*writes, put_coordinator(context.node, coordinator.record.epoch + 1))
-        if context.commit(f"declare {peer.node}", guards, writes):
+        if context.commit(purposes.DeclareDown(peer.node), guards, writes):
             suspicion.declaration_sent = True
             suspicion.unsettled = Unsettled(
                 "takeover" if takeover else "declaration",
@@ -314,7 +315,7 @@ class Suspicions:
         changing the record that guards the transaction.
         """
         unsettled = suspicion.unsettled
-        if unsettled is None or known is None or f"declare {suspicion.peer.node}" in context.busy:
+        if unsettled is None or known is None or purposes.DeclareDown(suspicion.peer.node) in context.busy:
             return
         if known.revision < unsettled.guarded_revision:
             return  # our view is older than the record on which the transaction was based
@@ -341,20 +342,26 @@ class Suspicions:
                 at_s=record.at_s,
             )
         guards = (Unchanged(keys.member(record.node), known.revision),)
-        context.commit(f"settle {suspicion.peer.node}", guards, (put_member(record),))
+        context.commit(purposes.SettleDeclaration(suspicion.peer.node), guards, (put_member(record),))
 
     # ---------------------------------------------------------------- answers
 
-    def answered(self, purpose: str, node: int, outcome: Outcome, now: float) -> None:
-        """Process the outcome of a request with the purpose `suspect`, `declare` or `settle` about `node`."""
+    def answered(
+        self,
+        purpose: purposes.Suspect | purposes.DeclareDown | purposes.SettleDeclaration,
+        outcome: Outcome,
+        now: float,
+    ) -> None:
+        """Process the outcome of a request about a suspected node."""
         for suspicion in self.by_peer.values():
-            if suspicion.peer.node != node:
+            if suspicion.peer.node != purpose.node:
                 continue
             match outcome:
                 case Answered(result=Committed() as result):
-                    if purpose == "suspect" and result.succeeded:
-                        self._recorded(suspicion, result, now)
-                    elif purpose in {"declare", "settle"}:
+                    if isinstance(purpose, purposes.Suspect):
+                        if result.succeeded:
+                            self._recorded(suspicion, result, now)
+                    else:
                         # the transaction was executed, or it was refused because its guard can never be met again: in
                         # both cases the outcome is known
                         suspicion.unsettled, suspicion.declaration_sent = None, False

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from quorate.core.authority import purposes
 from quorate.core.authority.admission import Admissions
 from quorate.core.authority.authority_view import AuthorityView, Known
 from quorate.core.authority.cluster_formation import Formation
@@ -155,7 +156,7 @@ class Membership:
 
     # ---------------------------------------------------------------- the step
 
-    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[str]) -> Step:
+    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
         """Decide what this node does now for its membership.
 
         `busy` are the purposes of the database requests that are under way.
@@ -265,7 +266,9 @@ class Membership:
             at_s=context.wall_s,
             stopped_at_s=self._lease_end(context),
         )
-        if context.commit("own end", (Unchanged(keys.member(self.node), me.revision),), (put_member(down),)):
+        if context.commit(
+            purposes.WriteOwnEnd(), (Unchanged(keys.member(self.node), me.revision),), (put_member(down),)
+        ):
             context.note(
                 10 if self.leaving or self.gives_up else 3,
                 "released" if self.leaving else "given up" if self.gives_up else "order obeyed",
@@ -288,7 +291,7 @@ class Membership:
                 stopped_at_s=context.stopped_at_s,
                 software=self.software,
             )
-            context.commit("join", (), (Put(keys.join(self.node), encode(request)),))
+            context.commit(purposes.Join(), (), (Put(keys.join(self.node), encode(request)),))
         formation = self._duties.formation
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id)
@@ -351,18 +354,22 @@ class Membership:
 
         Return the proof of authority that the answer contains, or None.
         """
-        purpose, _, subject = request.purpose.partition(" ")
+        purpose = request.purpose
+        assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, Answered):
             adopt(request, outcome.result, view)
-        if purpose in {"suspect", "declare"} or (purpose == "settle" and subject.isdigit()):
-            self._duties.suspicions.answered(purpose, int(subject), outcome, now)
-        elif purpose in {"admit", "withdraw"}:
-            self._duties.admissions.answered(int(subject), outcome)
-        elif purpose == "form" or request.purpose == "settle form":
-            what, _, whom = subject.partition(" ")
-            self._duties.formation.answered("form" if purpose == "settle" else what, whom, outcome, now)
-        elif purpose in {"renew", "clear"} and isinstance(outcome, Answered):
-            renewal = proof(self.node, self.incarnation, request, outcome)
-            self._proved_at = now if renewal is not None else self._proved_at
-            return renewal
+        match purpose:
+            case purposes.Suspect() | purposes.DeclareDown() | purposes.SettleDeclaration():
+                self._duties.suspicions.answered(purpose, outcome, now)
+            case purposes.Admit() | purposes.WithdrawAdmission():
+                self._duties.admissions.answered(purpose.node, outcome)
+            case purposes.SuspectBeforeForming() | purposes.Form() | purposes.SettleForming():
+                self._duties.formation.answered(purpose, outcome, now)
+            case purposes.RenewLease() | purposes.ClearSuspicion():
+                if isinstance(outcome, Answered):
+                    renewal = proof(self.node, self.incarnation, request, outcome)
+                    self._proved_at = now if renewal is not None else self._proved_at
+                    return renewal
+            case purposes.Join() | purposes.WriteOwnEnd() | purposes.TakeOver():
+                pass  # the next step finds the result in the view
         return None

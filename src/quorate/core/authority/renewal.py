@@ -7,6 +7,7 @@ sentinel keeps the lease itself (`lease`).
 
 from __future__ import annotations
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.messages import Renewal
 from quorate.core.authority.step_context import Answered, ReadRequest, Request, StepContext, put_member
@@ -31,7 +32,7 @@ def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
         return
     if suspicion is not None:
         guards = (Unchanged(keys.member(context.node), me.revision),)
-        if context.commit("clear", guards, (put_member(_unsuspected(me.record)),)):
+        if context.commit(purposes.ClearSuspicion(), guards, (put_member(_unsuspected(me.record)),)):
             context.note(3, "clear suspicion", context.node, f"suspected by node {suspicion.author}")
         return
     coordinator = context.view.coordinator
@@ -45,7 +46,7 @@ def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
     context.due(context.now + timings.heartbeat_s / 2)
     if report.now < proved_at:
         return  # the sentinel has not reported yet what it has made of the last proof
-    if context.read("renew", (keys.member(context.node), keys.COORDINATOR)):
+    if context.read(purposes.RenewLease(), (keys.member(context.node), keys.COORDINATOR)):
         context.note(4 if leads else 3, "renew by reading", context.node)
 
 
@@ -71,9 +72,9 @@ def adopt(request: Request, result: Snapshot | Committed, view: AuthorityView) -
 
 
 def proof(node: int, incarnation: str, request: Request, outcome: Answered) -> Renewal | None:
-    """Return the authority that an answered `renew` or `clear` request proves for this node; None if it proves nothing.
+    """Return the authority that an answer to `RenewLease` or `ClearSuspicion` proves; None if it proves nothing.
 
-    The proof counts from the time when the request was sent. A `clear` request proves the incarnation whose record it
+    The proof counts from the time when the request was sent. `ClearSuspicion` proves the incarnation whose record it
     wrote, which need not be the present incarnation.
     """
     key = keys.member(node)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.messages import Heard, Peer, Report
+from quorate.core.authority.purposes import MembershipPurpose, Purpose
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, MutableState, encode
@@ -19,14 +20,14 @@ from quorate.model.records import Committed, Guard, Put, Snapshot, Unchanged, Wr
 class ReadRequest(LocalValue):
     """Asks the database for the newest values of some keys. Only one request of each purpose is under way at a time."""
 
-    purpose: str
+    purpose: Purpose
     keys: tuple[str, ...]
 
 
 class CommitRequest(LocalValue):
     """Asks the database to execute writes if all guards are met."""
 
-    purpose: str
+    purpose: Purpose
     guards: tuple[Guard, ...]
     writes: tuple[Write, ...]
 
@@ -70,7 +71,7 @@ class StepContext(MutableState):
     view: AuthorityView
     report: Report
     incarnation: str
-    busy: frozenset[str] = frozenset()
+    busy: frozenset[Purpose] = frozenset()
     requests: list[Request] = []
     notes: list[Note] = []
     deadlines: list[float] = []
@@ -90,7 +91,7 @@ class StepContext(MutableState):
     `timings` contains the slowest values of all nodes.
     """
 
-    def commit(self, purpose: str, guards: tuple[Guard, ...], writes: tuple[Write, ...]) -> bool:
+    def commit(self, purpose: MembershipPurpose, guards: tuple[Guard, ...], writes: tuple[Write, ...]) -> bool:
         """Ask for a transaction, unless one with this purpose is under way.
 
         Return True if the transaction was asked for.
@@ -100,7 +101,7 @@ class StepContext(MutableState):
         self.requests.append(CommitRequest(purpose, guards, writes))
         return True
 
-    def read(self, purpose: str, wanted: tuple[str, ...]) -> bool:
+    def read(self, purpose: MembershipPurpose, wanted: tuple[str, ...]) -> bool:
         """Ask for a read of the database, unless one with this purpose is under way.
 
         Return True if the read was asked for.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterable
 
+from quorate.core.authority import purposes
 from quorate.core.authority.admission import Admissions
 from quorate.core.authority.authority_view import AuthorityView, Known
 from quorate.core.authority.cluster_formation import Formation
@@ -32,7 +33,7 @@ class RenewsWhileSuspected(Membership):
     """Broken rule: a suspected node renews its lease by reading the database, without clearing the suspicion."""
 
     @override
-    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[str]) -> Step:
+    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
         known = view.members.get(self.node)
         if known is not None:
             view.members[self.node] = Known(_unsuspected(known.record), known.revision)
@@ -95,7 +96,7 @@ class ForgetsUnknownOutcomes(Membership):
 
     @override
     def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        if not isinstance(outcome, Answered) and request.purpose.startswith(("declare", "admit")):
+        if not isinstance(outcome, Answered) and isinstance(request.purpose, purposes.DeclareDown | purposes.Admit):
             outcome = Answered(now, Committed(view.position, succeeded=False))
         return super().answered(request, outcome, now, view)
 
@@ -104,7 +105,7 @@ class IgnoresExpulsionLimit(Membership):
     """Broken rule: nodes are declared down however many were declared down recently."""
 
     @override
-    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[str]) -> Step:
+    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
         view.expulsions_left = None
         return super().step(now, view, report, busy)
 
@@ -173,7 +174,8 @@ class WritesUnguarded(ServiceDecisions):
 
     @override
     def _ask(self, request: Request) -> None:
-        if isinstance(request, CommitRequest) and request.purpose.startswith(("assign", "suspect", "declare", "admit")):
+        unguarded = (purposes.Assign, purposes.Suspect, purposes.DeclareDown, purposes.Admit)
+        if isinstance(request, CommitRequest) and isinstance(request.purpose, unguarded):
             request = replace(request, guards=())
         super()._ask(request)
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 from in_memory.task_context import REPORT
 
+from quorate.core.authority import purposes
 from quorate.core.authority.lease import Lease, LeaseMoved
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Unsettled
@@ -69,7 +70,11 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> ServiceDecisi
 def facts_in(outputs: Iterable[Output]) -> list[CommitRequest]:
     """Return the requests to write facts."""
     asked = [output.request for output in outputs if isinstance(output, StoreRequest)]
-    return [request for request in asked if isinstance(request, CommitRequest) and request.purpose == "facts"]
+    return [
+        request
+        for request in asked
+        if isinstance(request, CommitRequest) and request.purpose == purposes.ReportGroups()
+    ]
 
 
 def facts(loop: ServiceDecisions) -> CommitRequest:
@@ -247,7 +252,7 @@ def own_stop_taken_back(order: Order) -> bool:
     loop.watched(Position(1, 30), [Change(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
     loop.clear_stopping()
     assert loop.being_stopped == bool(order.incarnation)
-    return any(isinstance(o, StoreRequest) and o.request.purpose == "intent" for o in loop.take())
+    return any(isinstance(o, StoreRequest) and o.request.purpose == purposes.ClearStopping() for o in loop.take())
 
 
 def test_node_that_starts_removes_its_old_stopping_state() -> None:

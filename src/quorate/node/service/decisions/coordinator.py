@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.control.local_time import decision_time_at
+from quorate.core.authority import purposes
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime, FutureTimes
@@ -24,7 +25,6 @@ from quorate.model.records import Guard, Put, Unchanged, Write, guard
 from quorate.model.resources.workload import Assignment, wants_online
 from quorate.node.service.decisions.outputs import Decided
 
-PURPOSE = "assign"
 ASSIGNMENTS_PER_COMMIT = 1_000
 BYTES_PER_COMMIT = 768 * 1024
 """The most bytes that one transaction with assignments may have.
@@ -86,7 +86,7 @@ class Coordinator:
         if formed is not None:
             known = view.formed
             before = guard(keys.FORMED, known)
-            return CommitRequest(PURPOSE, (leads, before), (Put(keys.FORMED, encode(formed)),)), [], touched
+            return CommitRequest(purposes.Assign(), (leads, before), (Put(keys.FORMED, encode(formed)),)), [], touched
         decision_time = self._uptimes.decision_time(view, wall_s)
         batch = _Transaction(view)
         due = (touched | view.followers_of(touched) | self._waiting.keys()) & view.groups.keys()
@@ -101,7 +101,8 @@ class Coordinator:
         self.next_check_s = min((at_s for at_s in check_times_s if at_s is not None), default=None)
         if not batch.writes:
             return None, [], again
-        return CommitRequest(PURPOSE, (leads, *batch.guards.values()), tuple(batch.writes.values())), decided, again
+        guards = (leads, *batch.guards.values())
+        return CommitRequest(purposes.Assign(), guards, tuple(batch.writes.values())), decided, again
 
     def _update_waiting(self, group: str, group_result: DecisionResult) -> None:
         if group_result.waits:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
@@ -45,7 +46,6 @@ from quorate.node.service.decisions.outputs import (
 )
 from quorate.node.service.decisions.replicas import Replicas
 
-PURPOSE = "facts"
 FACTS_PER_COMMIT = 100
 """How many facts are written in one transaction.
 
@@ -364,7 +364,7 @@ class GroupOwner:
             written = view.facts.get((self.node, group))
             guards.append(guard(key, written))
         writes = tuple(Put(keys.fact_group(self.node, group), encode(fact)) for group, fact in batch.items())
-        return CommitRequest(PURPOSE, tuple(guards), writes)
+        return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
     def facts_answered(self, outcome: Outcome) -> None:
         """Process the outcome of a transaction with facts.

@@ -1,9 +1,9 @@
 """Make all decisions of the service: take inputs, and return orders, requests and commands as outputs.
 
 `ServiceDecisions` combines `core.authority.membership` with the work for groups as coordinator and as owner. The class
-uses no asyncio, sockets or processes. `node.service` runs the decisions with asyncio, and the simulation (`sim.node`)
-runs them step by step. Both callers execute the outputs and return the outcomes of requests. Most inputs are only
-stored, and `step` then checks everything that has changed.
+uses no asyncio, sockets or processes. `node.service` runs the decisions with asyncio, and the simulator runs them
+step by step. Both callers execute the outputs and return the outcomes of requests. Most inputs are only stored,
+and `step` then checks everything that has changed.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order, Report
 from quorate.core.authority.step_context import Answered, CommitRequest, Note, Outcome, ReadRequest, Request
@@ -30,19 +31,13 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
-from quorate.node.service.decisions import coordinator as coordinator_module
-from quorate.node.service.decisions import group_owner as group_owner_module
-from quorate.node.service.decisions import replicas as replicas_module
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.node_facts import paths_fact, software_fact, watchdog_fact
 from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
 
-INTENT = "intent"
-QUARANTINE = "quarantine"
 QUIET_STEP_S: Final = 1.0
 """The longest time between two steps in seconds. Often, nothing changes for hours."""
-RESET = "reset"
 
 
 class ServiceDecisions:
@@ -127,19 +122,22 @@ class ServiceDecisions:
         request = self._requests.pop(request_id, None)
         if request is None:
             return
-        match request.purpose:
-            case group_owner_module.PURPOSE:
+        purpose = request.purpose
+        if isinstance(purpose, purposes.MembershipPurpose):
+            renewal = self.membership.answered(request, outcome, now, self.view.authority)
+            if renewal is not None:
+                self._outputs.append(renewal)
+            return
+        match purpose:
+            case purposes.ReportGroups():
                 self._group_owner.facts_answered(outcome)
-            case coordinator_module.PURPOSE:
+            case purposes.Assign():
                 self._coordinator.answered(outcome)
-            case purpose if purpose.startswith(replicas_module.PURPOSE) and isinstance(request, CommitRequest):
-                self._replicas.answered(request, outcome)
-            case "intent" | "quarantine" | "software" | "watchdog" | "paths" | "reset":
+            case purposes.ReportReplica():
+                assert isinstance(request, CommitRequest)
+                self._replicas.answered(purpose.resource, request, outcome)
+            case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
                 pass  # the watch of the database shows the result
-            case _:
-                renewal = self.membership.answered(request, outcome, now, self.view.authority)
-                if renewal is not None:
-                    self._outputs.append(renewal)
 
     def host_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
@@ -272,7 +270,7 @@ class ServiceDecisions:
         step = self.membership.step(now, self.view.authority, report, busy)
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
-            read = ReadRequest("renew", (keys.member(self.node), keys.COORDINATOR))
+            read = ReadRequest(purposes.RenewLease(), (keys.member(self.node), keys.COORDINATOR))
             renewal = self.membership.answered(read, answered, now, self.view.authority)
             self._outputs += [renewal] if renewal is not None else []
         self._outputs += step.notes
@@ -343,8 +341,8 @@ class ServiceDecisions:
         self.view.touched, self.view.touched_all = set(), False
         return touched | {group for group, due in self._group_owner.due.items() if due <= now}
 
-    def _assign(self, touched: set[str], busy: frozenset[str]) -> set[str]:
-        if coordinator_module.PURPOSE in busy:
+    def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
+        if purposes.Assign() in busy:
             return touched
         request, decided, again = self._coordinator.assign(touched)
         self._outputs += decided
@@ -352,18 +350,18 @@ class ServiceDecisions:
             self._ask(request)
         return again
 
-    def _count_failures(self, busy: frozenset[str]) -> None:
-        if QUARANTINE not in busy:
+    def _count_failures(self, busy: frozenset[purposes.Purpose]) -> None:
+        if purposes.CountFailures() not in busy:
             guards, writes = failure_count_transaction(self.view, self._wall_s())
             if writes:
-                self._ask(CommitRequest(QUARANTINE, guards, writes))
+                self._ask(CommitRequest(purposes.CountFailures(), guards, writes))
 
-    def _record_resets(self, now: float, busy: frozenset[str]) -> None:
+    def _record_resets(self, now: float, busy: frozenset[purposes.Purpose]) -> None:
         (guards, writes), self._next_reset_at = self._resets.step(self.view, now)
-        if writes and RESET not in busy:
-            self._ask(CommitRequest(RESET, guards, writes))
+        if writes and purposes.RecordResets() not in busy:
+            self._ask(CommitRequest(purposes.RecordResets(), guards, writes))
 
-    def _write_own_facts(self, report: Report, busy: frozenset[str]) -> None:
+    def _write_own_facts(self, report: Report, busy: frozenset[purposes.Purpose]) -> None:
         """Write this node's own facts: its software, its watchdog and its paths (rule 14: only while it is up)."""
         if not self.is_up:
             return
@@ -382,7 +380,7 @@ class ServiceDecisions:
             if request is not None and request.purpose not in busy:
                 self._ask(request)
 
-    def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[str]) -> None:
+    def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[purposes.Purpose]) -> None:
         incarnation = self.membership.incarnation
         up = self.membership.is_up(self.view.authority)
         lease_valid = now < report.lease_until and report.ended != incarnation
@@ -403,7 +401,7 @@ class ServiceDecisions:
             stuck = ", ".join(sorted(self._group_owner.stuck_groups.values()))
             self._outputs.append(Note(10, "gives up its incarnation", self.node, f"{stuck} does not stop"))
             self._repeat_step = True
-        if up and group_owner_module.PURPOSE not in busy:
+        if up and purposes.ReportGroups() not in busy:
             request = self._group_owner.report_facts(now)
             if request is not None:
                 self._ask(request)
@@ -456,7 +454,9 @@ class ServiceDecisions:
         known = self.view.node_intents.get(self.node)
         if self._takes_groups or known is None or not known.record.stopping:
             self._takes_groups = True  # from now on, *stopping* is meant for this incarnation
-        elif not any(request.purpose == INTENT for request in self._requests.values()):
+        elif not any(request.purpose == purposes.ClearStopping() for request in self._requests.values()):
             renewed = replace(known.record, stopping=False, restarting=False)
             key = f"{keys.INTENT_NODE}{self.node}"
-            self._ask(CommitRequest(INTENT, (Unchanged(key, known.revision),), (Put(key, encode(renewed)),)))
+            self._ask(
+                CommitRequest(purposes.ClearStopping(), (Unchanged(key, known.revision),), (Put(key, encode(renewed)),))
+            )

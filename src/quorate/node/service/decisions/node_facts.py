@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.cluster_view import ClusterView
@@ -78,4 +79,6 @@ def _fact(
     if member is None or (known is not None and known.record == ours):
         return None
     before: Guard = guard(key, known)
-    return CommitRequest(kind, (Unchanged(keys.member(node), member.revision), before), (Put(key, encode(ours)),))
+    return CommitRequest(
+        purposes.ReportNode(kind), (Unchanged(keys.member(node), member.revision), before), (Put(key, encode(ours)),)
+    )

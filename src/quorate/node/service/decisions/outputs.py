@@ -1,4 +1,4 @@
-"""Define the outputs of the service's decisions. `node.service` and `sim.node` execute these outputs."""
+"""Define the outputs of the service's decisions. `node.service` and the simulator execute these outputs."""
 
 from __future__ import annotations
 

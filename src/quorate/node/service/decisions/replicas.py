@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from quorate.core.authority import purposes
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.first_data import first_data_obstacle
@@ -35,8 +36,6 @@ from quorate.model.resources.replication import DurabilityRecord, Position, Repl
 from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
 from quorate.node.service.decisions.outputs import ReplicaOrder
 
-PURPOSE: Final = "replica "
-"""The beginning of the purpose of each request. The id of the resource follows."""
 REPORT_INTERVAL_S: Final = 5.0
 """Seconds between two reports of a position while nobody waits for it. Only the check for old disks needs them."""
 
@@ -90,7 +89,7 @@ class Replicas:
         return Promotion(generation=record.generation, setting=record.durability[-1].setting, reached=fact.highest)
 
     def step(
-        self, group: str, now: float, incarnation: str, busy: frozenset[str]
+        self, group: str, now: float, incarnation: str, busy: frozenset[purposes.Purpose]
     ) -> Iterator[ReplicaOrder | CommitRequest]:
         """Yield what the hosts must be told about the replicas of a group, and what must be written."""
         assignment = self._view.assignments.get(group)
@@ -110,7 +109,7 @@ class Replicas:
                     self._steps[spec.id] = Open()
                     yield ReplicaOrder(spec, Open())
                 continue
-            written = f"{PURPOSE}{spec.id}" in busy
+            written = purposes.ReportReplica(spec.id) in busy
             for wanted in self._wanted(spec, assignment.record, state, incarnation):
                 match wanted:
                     case ReplicationRecord() if not written:
@@ -236,11 +235,10 @@ class Replicas:
             guard(place, view.assignments.get(spec.group)),
             guard(key, view.replication.get(spec.id)),
         )
-        return CommitRequest(f"{PURPOSE}{spec.id}", guards, (Put(key, encode(record)),))
+        return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(record)),))
 
-    def answered(self, request: CommitRequest, outcome: Outcome) -> None:
+    def answered(self, resource: str, request: CommitRequest, outcome: Outcome) -> None:
         """Process the outcome of a request: the database has answered that the copy on this node is incomplete."""
-        resource = request.purpose.removeprefix(PURPOSE)
         known = self._view.resources.get(resource)
         if known is None:
             return
@@ -292,4 +290,4 @@ class Replicas:
         self._reported_at[spec.id] = now
         key = keys.fact_replica(self._node, spec.id)
         guards = (Unchanged(keys.member(self._node), member.revision), guard(key, known))
-        return CommitRequest(f"{PURPOSE}{spec.id}", guards, (Put(key, encode(fact)),))
+        return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(fact)),))

@@ -1,0 +1,135 @@
+"""Define the purposes for which the service sends a request to the database. The rules are those of design §4.
+
+The purpose decides who gets the outcome. Of requests with equal purposes, only one is under way at a time.
+"""
+
+from __future__ import annotations
+
+from quorate.model.base import LocalValue
+from quorate.model.keys import FactKind
+
+
+class Join(LocalValue):
+    """Asks the coordinator to admit this node (rule 11)."""
+
+
+class WriteOwnEnd(LocalValue):
+    """Records that this node's incarnation has ended (rules 3 and 10)."""
+
+
+class RenewLease(LocalValue):
+    """Reads the records that prove the lease and the role of this node (rules 3 and 4)."""
+
+
+class ClearSuspicion(LocalValue):
+    """Removes the suspicion against this node (rule 3)."""
+
+
+class TakeOver(LocalValue):
+    """Makes this node the coordinator (rule 12)."""
+
+
+class Suspect(LocalValue):
+    """Records the suspicion against a node (rule 5)."""
+
+    node: int
+
+
+class DeclareDown(LocalValue):
+    """Declares a node down (rule 7)."""
+
+    node: int
+
+
+class SettleDeclaration(LocalValue):
+    """Makes a declaration of unknown outcome void (rule 8)."""
+
+    node: int
+
+
+class Admit(LocalValue):
+    """Admits a node (rule 11)."""
+
+    node: int
+
+
+class WithdrawAdmission(LocalValue):
+    """Makes an admission of unknown outcome void (rule 8)."""
+
+    node: int
+
+
+class SuspectBeforeForming(LocalValue):
+    """Records the suspicion against the former coordinator, before this node forms the cluster (rule 13)."""
+
+    incarnation: str
+
+
+class Form(LocalValue):
+    """Forms the cluster (rule 13)."""
+
+
+class SettleForming(LocalValue):
+    """Makes a forming transaction of unknown outcome void (rule 8)."""
+
+
+MembershipPurpose = (
+    Join
+    | WriteOwnEnd
+    | RenewLease
+    | ClearSuspicion
+    | TakeOver
+    | Suspect
+    | DeclareDown
+    | SettleDeclaration
+    | Admit
+    | WithdrawAdmission
+    | SuspectBeforeForming
+    | Form
+    | SettleForming
+)
+"""The purposes of the requests of `Membership`, which also gets their outcomes."""
+
+
+class Assign(LocalValue):
+    """Assigns groups to nodes, as the coordinator."""
+
+
+class CountFailures(LocalValue):
+    """Counts the failures of nodes for their quarantine, as the coordinator."""
+
+
+class RecordResets(LocalValue):
+    """Records that watchdogs have reset their machines, as the coordinator."""
+
+
+class ReportGroups(LocalValue):
+    """Reports the states of the groups on this node."""
+
+
+class ReportReplica(LocalValue):
+    """Writes what this node knows about the replicas of a resource."""
+
+    resource: str
+
+
+class ReportNode(LocalValue):
+    """Reports a fact about this node."""
+
+    kind: FactKind
+
+
+class ClearStopping(LocalValue):
+    """Removes *stopping* from the intent of this node."""
+
+
+Purpose = (
+    MembershipPurpose
+    | Assign
+    | CountFailures
+    | RecordResets
+    | ReportGroups
+    | ReportReplica
+    | ReportNode
+    | ClearStopping
+)
