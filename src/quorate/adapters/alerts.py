@@ -26,6 +26,7 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread, stop_if_abandoned
+from quorate.runtime.tls_socket import without_leak
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer
@@ -76,7 +77,8 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     mail["Auto-Submitted"] = "auto-generated"
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
-    tls, has_tls, end_s = ssl.create_default_context(), port == smtplib.SMTP_SSL_PORT, boot_time_s() + LIMIT_S
+    tls = without_leak(ssl.create_default_context())
+    has_tls, end_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + LIMIT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
         def getreply(self) -> object:

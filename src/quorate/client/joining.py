@@ -20,11 +20,11 @@ from quorate.certificates import TIME_FORMAT, read_certificate
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
 from quorate.client.links import CONNECT_LIMIT_S
-from quorate.client.tls_socket import TlsSocket
 from quorate.model.base import Value
 from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentAnswer, EnrolmentRequest
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
+from quorate.runtime.tls_socket import TlsSocket
 from quorate.wire.join_token import JoinToken
 
 V = TypeVar("V", bound=Value)

@@ -12,8 +12,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.certificates import read_certificate
-from quorate.client.tls_socket import TlsSocket
 from quorate.runtime.overriding import override
+from quorate.runtime.tls_socket import TlsSocket
 
 UNKNOWN_KEY: Final = "the saved profile does not know the key of the machine that answers"
 

@@ -15,6 +15,12 @@ PROGRESS_INTERVAL_S: Final = 5.0
 T = TypeVar("T")
 
 
+async def within(limit_s: float, step: Coroutine[Any, Any, T]) -> T:
+    """Return the result of a step. Raises TimeoutError after the limit, when the step has been cancelled."""
+    async with asyncio.timeout(limit_s):
+        return await step
+
+
 async def wait_with_progress(context: Context, detail: str, step: Coroutine[Any, Any, T]) -> T:
     """Return the result of a step. Report `detail` now and then, so that the pending timeout does not end the step."""
     task = start_task(step, "long step", raises=Exception)

@@ -22,7 +22,7 @@ import msgspec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.shared_properties import number_property
 from quorate.resources.single_calls import call_alone
 from quorate.runtime.overriding import override
@@ -206,7 +206,7 @@ class VirtualMachine(ResourceType):
         assert self._process is not None
         try:
             await self._require("shutdown", settings.domain)
-            end = asyncio.wait_for(self._process.wait(), settings.stop_grace_s)
+            end = within(settings.stop_grace_s, self._process.wait())
             await wait_with_progress(self.context, "waiting for the virtual machine to shut down", end)
         except ResourceFailed as problem:
             self.context.log(f"the virtual machine is switched off without a shutdown: {problem}", level="warning")

@@ -17,6 +17,7 @@ from typing import Any, Final
 import httpx2
 
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.tls_socket import without_leak
 
 # httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
 # fails in Python 3.11 if another thread does the same. Here, the lock of this module keeps other threads out.
@@ -132,6 +133,7 @@ class BlockingHttpClient:
         socket_options: Options = (),
         proxy: str | None = None,
     ) -> None:
+        tls = without_leak(httpx2.create_ssl_context(tls, trust_env=False))
         pool = httpx2.HTTPTransport(tls, trust_env=False, uds=uds, socket_options=socket_options, proxy=proxy)
         self._http = httpx2.Client(transport=pool, trust_env=False)
 

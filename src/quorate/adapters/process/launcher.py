@@ -134,7 +134,8 @@ class ContainedProcess:
         self._stopping = True
         self._sandbox.send_signals(ALL_PROCESSES, self._launch.stop_signal, signal.SIGCONT)
         with contextlib.suppress(TimeoutError):
-            return await asyncio.wait_for(self.wait(), grace_s)
+            async with asyncio.timeout(grace_s):
+                return await self.wait()
         return await self.kill()
 
     async def kill(self) -> Exit:

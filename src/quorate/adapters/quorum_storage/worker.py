@@ -59,11 +59,13 @@ class Worker:
 
     async def _result(self, task: asyncio.Future[T], limit_s: float | None = None) -> T:
         limit_s = limit_s or self._limit_s
-        try:
-            return await asyncio.wait_for(asyncio.shield(task), limit_s)
-        except TimeoutError as problem:
+        task.add_done_callback(_ignore_late_error)  # the caller can be cancelled
+        await asyncio.wait([task], timeout=limit_s)  # unlike `timeout`, it takes an answer that a busy loop sees late
+        if not task.done():
             self._leave_behind(task)
-            raise StorageLost(f"{self._name} has not answered for {limit_s:g} s") from problem
+            raise StorageLost(f"{self._name} has not answered for {limit_s:g} s")
+        try:
+            return task.result()
         except self._answers:
             raise
         except Exception as problem:  # whatever the storage contains

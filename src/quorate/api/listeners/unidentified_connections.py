@@ -12,7 +12,7 @@ import asyncio
 import contextlib
 import socket
 import ssl
-from asyncio.sslproto import SSLProtocol
+from asyncio.sslproto import SSLProtocol, _SSLProtocolTransport
 from collections.abc import Awaitable, Callable, Container
 from typing import Any, Final
 
@@ -129,6 +129,15 @@ def tcp_listener(
     return listener
 
 
+class _TlsTransport(_SSLProtocolTransport):
+    """A transport that can be closed twice. Python 3.11.2 then forgets its connection, so that `abort` fails."""
+
+    @override
+    def close(self) -> None:
+        if not self.is_closing():
+            super().close()
+
+
 class _TlsConnection(SSLProtocol):
     """The TLS of one connection, which frees its memory when the connection ends.
 
@@ -137,6 +146,12 @@ class _TlsConnection(SSLProtocol):
     """
 
     max_size = 1 << 15
+
+    @override
+    def _get_app_transport(self) -> _SSLProtocolTransport:
+        transport = super()._get_app_transport()
+        transport.__class__ = _TlsTransport
+        return transport
 
     @override
     def connection_lost(self, exc: BaseException | None) -> None:

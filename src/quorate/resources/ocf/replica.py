@@ -24,7 +24,7 @@ from quorate.model.base import Damaged, LocalValue, Value, decode, encode, repla
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.ocf.agent import (
     PACEMAKER,
     PRIMARY,
@@ -114,7 +114,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def rebuild(self, primary: Replica) -> None:
         """Follow the primary, and wait until the agent permits a promotion of this replica."""
         await self.stand_by(primary)
-        following = asyncio.wait_for(self._follows.wait(), FOLLOW_LIMIT_S)
+        following = within(FOLLOW_LIMIT_S, self._follows.wait())
         try:
             await wait_with_progress(self.context, "waiting until the replica follows the primary", following)
         except TimeoutError:

@@ -150,7 +150,8 @@ class Postgresql(ReplicatedType):
         """Wait until a new copy answers. That can take long, and the cluster may replace its keys meanwhile."""
         while True:
             with contextlib.suppress(TimeoutError):
-                return await asyncio.wait_for(self._server.wait_until_ready(), READY_LIMIT_S)
+                async with asyncio.timeout(READY_LIMIT_S):
+                    return await self._server.wait_until_ready()
             await self._copies.ask(primary)
             await self._setting.write_credentials()
 

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, local_connection
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
@@ -264,7 +264,7 @@ class Server:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = asyncio.wait_for(self._wait_for_end(), self.settings.stop_limit_ms / 1000)
+        ended = within(self.settings.stop_limit_ms / 1000, self._wait_for_end())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -276,7 +276,8 @@ class Server:
     async def _wait_for_end(self) -> None:
         while not self._ended.is_set():
             try:
-                await asyncio.wait_for(self._ended.wait(), SILENT_CLIENTS_S)
+                async with asyncio.timeout(SILENT_CLIENTS_S):
+                    await self._ended.wait()
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
                     await self.run("/bin/sh", "-c", END_SILENT_CLIENTS, "sh", f"{self._socket}.lock")

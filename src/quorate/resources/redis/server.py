@@ -8,7 +8,7 @@ import secrets
 from collections.abc import Callable
 from typing import Final
 
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.redis.access import CLUSTER_USER, REPLICA_USER, REPLICATION, KeyFiles, password_rules, user_lines
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.state import DETAILS, READ, RedisState, lost_state, read_state
@@ -320,7 +320,7 @@ class Server:
         if not self._runs:
             return True
         self._runs = False
-        ended = asyncio.wait_for(self._shut_down(), STOP_LIMIT_S)
+        ended = within(STOP_LIMIT_S, self._shut_down())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:

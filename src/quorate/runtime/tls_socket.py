@@ -19,3 +19,10 @@ class TlsSocket(ssl.SSLSocket):
         except OSError as problem:
             self.close()
             raise ConnectionResetError(errno.ECONNRESET, "the server has ended the connection") from problem
+
+
+def without_leak(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Let the context make its blocking connections as `TlsSocket`, and return it."""
+    if not issubclass(context.sslsocket_class, TlsSocket):
+        context.sslsocket_class = TlsSocket
+    return context
