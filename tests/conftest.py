@@ -33,7 +33,10 @@ examples. The soak uses new ones, and many more."""
 
 pytest_plugins = [
     "common_fixtures",
+    "generous_limits",
     "hidden_faults",
+    "leaks",
+    "loop_clock",
     "real_nodes.logs_of_failed_tests",
     "real_nodes.shared_clusters",
     "user_folders",

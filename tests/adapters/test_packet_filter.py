@@ -8,7 +8,7 @@ import socket
 import subprocess
 import threading
 import time
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, run, six, who_has
@@ -25,6 +25,9 @@ from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.kernel.packet_filter import AddressGuard, GuardMissing, Isolation
 
 PORT = 7777
+LIMIT_S = 60.0
+TICKS_S = 0.05
+"""The kernel counts time in ticks."""
 __all__ = ["cable"]
 
 
@@ -76,6 +79,25 @@ def answers(asking: socket.socket, wait_s: float = 0.05) -> bool:
     return True
 
 
+def let_lease_expire(guard: AddressGuard, owner: Namespace, address: str, receiver: str) -> None:
+    """Give a short lease, and send until the kernel refuses. That must happen neither before nor after its end.
+
+    Each time is taken on the side on which a slow machine does no harm.
+    """
+    with owner.inside(lambda: socket.socket(family(address), socket.SOCK_DGRAM)) as sending:
+        sending.bind((address, 0))
+        earliest_s = time.monotonic() + 0.4 - TICKS_S
+        guard.renew(400)
+        latest_s = time.monotonic() + 0.4 + TICKS_S
+        with suppress(PermissionError):
+            while True:
+                before_s = time.monotonic()
+                sending.sendto(b"", (receiver, PORT))
+                assert before_s < latest_s
+                time.sleep(0.005)
+        assert time.monotonic() > earliest_s
+
+
 @pytest.mark.root
 def test_protected_address_stops_answering_when_the_lease_is_not_renewed(cable: tuple[Namespace, Namespace]) -> None:
     owner, client = cable
@@ -89,18 +111,14 @@ def test_protected_address_stops_answering_when_the_lease_is_not_renewed(cable: 
     try:
         assert not answers(asking), "no lease was ever given"
         assert who_has(client) is None
-        guard.renew(400)
-        renewed_s = time.monotonic()
-        assert who_has(client) is not None
-        last_s = renewed_s
-        while time.monotonic() < renewed_s + 0.7:
-            if answers(asking, 0.02):
-                last_s = time.monotonic()
-        assert 0.3 < last_s - renewed_s < 0.45
+        guard.renew(600_000)
+        assert who_has(client, 10_000) is not None
+        let_lease_expire(guard, owner, ADDRESS, client.own)
+        assert not answers(asking)
         assert who_has(client) is None, "the kernel must not answer for it either"
-        assert answers(free_asking, 1.0), "what is not guarded goes on"
+        assert answers(free_asking, LIMIT_S), "what is not guarded goes on"
         guard.renew(60_000)
-        assert answers(asking, 1.0)
+        assert answers(asking, LIMIT_S)
         guard.revoke()
         assert not answers(asking)
     finally:
@@ -117,28 +135,29 @@ def test_hundred_renewals_of_the_lease_lose_no_packet(cable: tuple[Namespace, Na
     index = next(link.index for link in route.links() if link.name == "link0")
     guard.install()
     guard.protect(ADDRESS)
-    guard.renew(2_000)
+    guard.renew(600_000)
     route.add_address(InterfaceAddress(index, ADDRESS, 24), 60)
     echo, asking = Echo(owner), client_socket(client)
     sent = 0
     stop = threading.Event()
 
     def renew() -> None:
-        for _ in range(100):
-            guard.renew(2_000)
-            time.sleep(0.003)  # spread the renewals over the traffic
+        renewals = 0
+        while (renewals < 100 or sent <= 100) and not stop.is_set():
+            guard.renew(600_000)
+            renewals += 1
         stop.set()
 
     try:
-        assert answers(asking, 1.0)
+        assert answers(asking, LIMIT_S)
         renewing = threading.Thread(target=renew)
         renewing.start()
         while not stop.is_set():
             sent += 1
-            assert answers(asking, 1.0), f"packet {sent} was lost"
+            assert answers(asking, LIMIT_S), f"packet {sent} was lost"
         renewing.join()
-        assert sent > 100
     finally:
+        stop.set()
         echo.close()
         asking.close()
         guard.close()
@@ -182,14 +201,17 @@ def test_isolation_blocks_only_the_given_addresses_and_the_kernel_ends_it(cable:
     echo, asking = Echo(owner, owner.own), client_socket(client, owner.own)
     try:
         isolation.block(["192.0.2.200", "fd00:77::200"], 60_000)
-        assert answers(asking, 1.0), "other machines still reach the node"
+        assert answers(asking, LIMIT_S), "other machines still reach the node"
+        isolation.block([client.own, "fd00:77::2"], 60_000)
+        assert not answers(asking)
+        began_s = time.monotonic()
         isolation.block([client.own, "fd00:77::2"], 300)
         isolation.close()  # nobody is left who could end it
-        assert not answers(asking)
-        until = time.monotonic() + 5
+        assert not answers(asking) or time.monotonic() > began_s + 0.3 - TICKS_S
+        until = time.monotonic() + 30
         while not answers(asking) and time.monotonic() < until:
             pass
-        assert answers(asking, 1.0)
+        assert answers(asking, LIMIT_S)
         with closing(owner.inside(lambda: Isolation("quorate_drill"))) as later:
             later.remove()
         listing = ["ip", "netns", "exec", owner.name, "nft", "list", "ruleset"]
@@ -266,21 +288,22 @@ def test_ipv6_address_answers_at_once_and_stops_answering_when_the_lease_expires
         ).stdout
         assert ADDRESS_6 in shown
         assert "tentative" not in shown, "the kernel's own detection would keep it silent for a second"
-        assert answers(asking, 5.0)
-        assert who_has(client, address=ADDRESS_6) == next(x.hardware_address for x in route.links() if x.index == index)
-        guard.renew(300)
-        time.sleep(0.35)  # wait until the lease has expired
+        assert answers(asking, LIMIT_S)
+        assert who_has(client, 10_000, address=ADDRESS_6) == next(
+            x.hardware_address for x in route.links() if x.index == index
+        )
+        let_lease_expire(guard, owner, ADDRESS_6, "fd00:77::2")
         assert not answers(asking)
         assert who_has(client, address=ADDRESS_6) is None, "the kernel must not advertise it either"
         guard.renew(60_000)
-        assert answers(asking, 1.0)
+        assert answers(asking, LIMIT_S)
         guard.revoke()
         assert not answers(asking)
         assert route.delete_address(address)
         assert not route.delete_address(address)
         guard.unprotect(ADDRESS_6)
         assert guard.protected() == ()
-        deadline_s = time.monotonic() + 2
+        deadline_s = time.monotonic() + LIMIT_S
         while AddressRemoved(index, ADDRESS_6) not in heard and time.monotonic() < deadline_s:
             news.read()
         assert AddressRemoved(index, ADDRESS_6) in heard

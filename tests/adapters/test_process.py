@@ -44,14 +44,14 @@ async def launcher() -> AsyncIterator[Launcher]:
 
 
 async def finish(process: ContainedProcess) -> Exit:
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(60):
         return await process.wait()
 
 
 async def finish_log(process: ContainedProcess) -> None:
     """Wait until a program has ended, and until its log file is written. Then the helper for this file ends."""
     await finish(process)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         while len(helpers()) > 1:  # noqa: ASYNC110 - nothing reports this end
             await asyncio.sleep(0.01)
 
@@ -78,7 +78,7 @@ async def test_program_starts_in_a_spare_sandbox_and_an_unused_one_ends() -> Non
         assert await finish(await launcher.launch(launch("true"), note)) == Exit(code=0)
         assert len(spares) == 2
         assert registered[0] in {spare.pid for spare in spares}
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             await asyncio.gather(*(spare.ended for spare in spares))
         assert await finish(await launcher.launch(launch("true"), note)) == Exit(code=0)
     finally:
@@ -213,10 +213,15 @@ async def test_next_program_starts_normally_after_a_start_was_cancelled(launcher
 
 
 @pytest.mark.root
-async def test_program_that_runs_in_the_background_can_count_until_its_last_process_ends(launcher: Launcher) -> None:
-    daemonises = launch("sh", "-c", "setsid sleep 86400 & exit 0", ends_with_last=True)
+async def test_program_that_runs_in_the_background_can_count_until_its_last_process_ends(
+    launcher: Launcher, tmp_path: Path
+) -> None:
+    alone = tmp_path / "alone"
+    daemon = f"while kill -0 $0; do sleep 0.01; done; touch {alone}; exec sleep 86400"
+    daemonises = launch("sh", "-c", f"setsid sh -c '{daemon}' $$ & exit 0", ends_with_last=True)
     process = await launcher.launch(daemonises, grant)
-    await asyncio.sleep(0.1)
+    while process.running and not alone.exists():  # noqa: ASYNC110 - a file reports no changes
+        await asyncio.sleep(0.01)
     assert process.running
     await process.kill()
     first = await launcher.launch(launch("sh", "-c", "setsid sleep 86400 & exit 0"), grant)
@@ -428,7 +433,7 @@ def test_program_has_its_own_proc_and_its_other_mounts_reach_the_node(tmp_path: 
 def test_refusal_of_a_program_names_the_missing_perl() -> None:
     hide = ("unshare", "--mount", "sh", "-c", 'mount --bind /dev/null /usr/bin/perl && exec "$@"', "sh")
     words = [*hide, sys.executable, "-c", HOST, "true"]
-    done = subprocess.run(words, capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, timeout=60, check=False)
     assert "LaunchFailed" in done.stderr
     assert "/usr/bin/perl" in done.stderr
 
@@ -445,7 +450,7 @@ async def test_programs_and_their_output_survive_the_end_of_the_helper(launcher:
     assert process.running
     while not lines.empty():
         lines.get_nowait()
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         assert await lines.get() == "on"
     assert await process.stop(20) == Exit(code=7)
 

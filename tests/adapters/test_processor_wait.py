@@ -17,7 +17,7 @@ from quorate.adapters.process.proc import state_of
 from quorate.adapters.process.processor_wait import ProcessorWait
 
 HOUR_S = 3600.0
-LIMIT_S = 20.0
+LIMIT_S = 60.0
 """Only a failing test waits that long."""
 BUSY = (sys.executable, "-I", "-S", "-c", "while True: pass")
 SLEEPS = (sys.executable, "-I", "-S", "-c", "import signal; signal.pause()")

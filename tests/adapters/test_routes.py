@@ -99,7 +99,7 @@ def test_fabric_connects_two_nodes_over_a_network_with_only_ipv6(cable: tuple[Na
     assert f"{fabrics[2]} via inet6 fd00:77::2" in shown(owner, "route")
     with (
         client.inside(lambda: socket.create_server((fabrics[2], 7777))) as server,
-        owner.inside(lambda: socket.create_connection((fabrics[2], 7777), timeout=3)) as connected,
+        owner.inside(lambda: socket.create_connection((fabrics[2], 7777), timeout=60)) as connected,
     ):
         accepted, sender = server.accept()
         accepted.close()

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
+from in_every_process.loop_watch import slowdown
 from servers.rest_server import LIMIT_S, SITE, Rest, codes, rest_server
 from starlette.routing import Route
 
@@ -155,8 +156,11 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
         gc.disable()  # a collection would belong to the objects of other tests
         try:
             for route in (route for route in ROUTES if route.preview_role is Role.VIEWER):
-                if await longest_step_s(route) >= LONGEST_STEP_S:  # the first request can load code
-                    assert await longest_step_s(route) < LONGEST_STEP_S, f"{route.path} must work in a thread"
+                for _ in range(5):  # the first request can load code, and other programs can slow the processor
+                    if await longest_step_s(route) < LONGEST_STEP_S * slowdown():
+                        break
+                else:
+                    pytest.fail(f"{route.path} must work in a thread")
         finally:
             gc.enable()
 

@@ -186,6 +186,7 @@ def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluste
     ],
 )
 def test_text_that_linux_does_not_accept_is_a_wrong_request(cluster: Cluster, path: str, body: dict[str, str]) -> None:
+    cluster.restore()
     answer = cluster.send(requests.Request("POST", f"http://node1{path}", json=body).prepare())
     assert (answer.status_code, len(answer.json()["problems"])) == (422, 1), answer.text[:1000]
 

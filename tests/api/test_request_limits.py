@@ -104,7 +104,8 @@ async def test_every_route_ends_a_request_that_drips(
                 while not reader.at_eof():
                     writer.write(b"x")
                     with contextlib.suppress(TimeoutError):
-                        await asyncio.wait_for(reader.read(), 0.05)
+                        async with asyncio.timeout(0.05):
+                            await reader.read()
 
     chosen = targets if headers.endswith("\n") else targets[:1]  # no route sees a head before its end
     for first in range(0, len(chosen), 64):

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from in_memory.node_in_memory import NodeInMemory
+from loop_clock import pass_time
 from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
 from twins.store_memory import Fault
 
@@ -73,7 +74,7 @@ async def test_group_can_be_created_brought_online_and_shown_but_not_deleted_whi
         pending = await http.post("/v1/groups/web/online", params={"wait_s": "0.05", "reason": "test"})
         assert (pending.status_code, pending.json()["outcome"]) == (202, "pending")
         await rest.world.report_desired_states("web")
-        done = await http.post("/v1/groups/web/online", params={"wait_s": "5"})
+        done = await http.post("/v1/groups/web/online", params={"wait_s": "30"})
         assert (done.status_code, done.json()["changed"], done.json()["outcome"]) == (200, False, "done")
         shown = (await http.get("/v1/groups/web")).json()
         assert (shown["state"], shown["owner"], shown["resources"][0]["state"]) == ("online", "node1", "online")
@@ -283,9 +284,11 @@ async def test_request_to_restart_a_node_waits_until_the_node_is_up_again(rest: 
         while not rest.world.view.node_intent(2).restarting:
             await rest.world.events.wait_for_change()
         await rest.world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
-        assert not (await asyncio.wait({asking}, timeout=0.3))[0]
+        await pass_time(1.0)
+        assert not asking.done()
         await rest.world.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
-        assert not (await asyncio.wait({asking}, timeout=0.3))[0], "it has returned, but not started again"
+        await pass_time(1.0)
+        assert not asking.done(), "it has returned, but not started again"
         await rest.world.put((f"{keys.INTENT_NODE}2", NodeIntent()))
         answer = await asking
     assert (answer.status_code, answer.json()["outcome"], other.stopped) == (200, "done", True)

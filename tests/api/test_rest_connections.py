@@ -26,6 +26,7 @@ from quorate.api.listeners.unidentified_connections import (
 )
 from quorate.files import key_names
 from quorate.runtime.threads import in_thread
+from quorate.runtime.tls_socket import without_leak
 
 
 @pytest.fixture
@@ -46,7 +47,7 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
         assert await stranger.read() == b""
     assert not viewer.at_eof()
     for writer in (viewers, strangers):
-        writer.close()
+        writer.transport.abort()
 
 
 async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -80,7 +81,7 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 @pytest.mark.parametrize("listener", ["API", "console"])
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a service."""
-    tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA)
+    tls = without_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA))
     proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_folder(rest.pki)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = rest.port if listener == "API" else free.getsockname()[1]
@@ -182,6 +183,18 @@ async def test_connection_without_a_handshake_is_closed_when_the_server_has_stop
         client.setblocking(False)
         with contextlib.suppress(ConnectionResetError):
             assert client.recv(1) == b"", "with an open connection, recv raises BlockingIOError"
+
+
+async def test_server_stops_and_ends_a_connection_with_tls_that_it_was_closing_already(rest: Rest) -> None:
+    """The second `close` of a connection made the stop raise AttributeError, and the connection stayed open."""
+    async with rest.remote("viewer") as http:
+        assert (await http.get("/v1/me")).is_success
+        (connection,) = rest.server._remote_state.connections
+        connection.shutdown()
+        await rest.server.stop()
+        async with asyncio.timeout(10):  # asyncio itself would end the connection after 30 s
+            while rest.server._remote_state.connections:  # noqa: ASYNC110 - uvicorn has no event for this
+                await asyncio.sleep(0)
 
 
 async def test_address_that_cannot_be_served_is_reported_and_the_others_are_served(rest: Rest, tmp_path: Path) -> None:

@@ -43,7 +43,7 @@ from quorate.schema.cluster import KeysAnswer
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import IssuedCertificate
 
-LIMIT_S = 10.0
+LIMIT_S = 60.0
 LATER = "127.0.0.9"
 """An address that the node got after its certificate was issued."""
 
@@ -64,7 +64,8 @@ class Network:
         context.load_verify_locations(self.pki / key_names.NODE_CA)
         if folder is not None:
             context.load_cert_chain(folder / certificate, folder / key)
-        return httpx2.AsyncClient(verify=context, base_url=f"https://127.0.0.1:{self.port}", trust_env=False)
+        url = f"https://127.0.0.1:{self.port}"
+        return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=LIMIT_S)
 
     def authority(self, certificate: str, key: str) -> pki.Issued:
         return pki.Issued((self.pki / certificate).read_bytes(), (self.pki / key).read_bytes())
@@ -301,7 +302,7 @@ async def test_viewer_with_too_many_connections_loses_the_oldest_one(network: Ne
             await readers[0].read()
     assert not any(reader.at_eof() for reader in readers[1:])
     for writer in writers:
-        writer.close()
+        writer.transport.abort()
 
 
 async def test_witness_host_renews_its_certificate_with_its_registered_key(network: Network) -> None:

@@ -56,7 +56,7 @@ def test_upgrade_that_stops_early_does_not_name_the_whole_limit(line: CommandLin
 
     answering = asyncio.run_coroutine_threadsafe(refuse(), line.loop)
     told = line.run("cluster", "upgrade", "--in-place", "--command", "true", "--node", "node1", status=2)
-    answering.result(10)
+    answering.result(120)
     assert "no room" in told
     assert "after 900 s" not in told
 

@@ -21,6 +21,7 @@ QUICK = """
 import sys
 from quorate import start
 sys.modules.update(dict.fromkeys(("click", "httpx2", "msgspec", "rich", "typing")))  # they cannot be imported now
+start.ANSWER_LIMIT_S = 120.0
 start.main()
 """
 START = "from quorate.start import main; main()"
@@ -51,7 +52,7 @@ def run(line: CommandLine, program: str, words: str, **environment: str) -> tupl
     """Return the exit status and the output of a command that writes into files."""
     done = subprocess.run(
         [sys.executable, "-c", program, *words.split()],
-        env=complete(line, environment), capture_output=True, check=False, timeout=60,
+        env=complete(line, environment), capture_output=True, check=False, timeout=240,
     )  # fmt: skip
     return done.returncode, done.stdout, done.stderr
 
@@ -61,7 +62,7 @@ def run_on_terminal(line: CommandLine, program: str, words: str, **environment: 
     ours, theirs = pty.openpty()
     done = subprocess.run(
         [sys.executable, "-c", program, *words.split()],
-        env=complete(line, environment), stdout=theirs, stderr=theirs, check=False, timeout=60,
+        env=complete(line, environment), stdout=theirs, stderr=theirs, check=False, timeout=240,
     )  # fmt: skip
     os.close(theirs)
     shown = os.read(ours, 1 << 16)
@@ -128,7 +129,7 @@ def test_status_command_ends_quietly_if_nobody_reads_its_output(line: CommandLin
     os.close(reading)
     done = subprocess.run(
         [sys.executable, "-c", QUICK, "cluster", "status"],
-        env=complete(line, {}), stdout=writing, stderr=subprocess.PIPE, check=False, timeout=60,
+        env=complete(line, {}), stdout=writing, stderr=subprocess.PIPE, check=False, timeout=240,
     )  # fmt: skip
     os.close(writing)
     assert (done.returncode, done.stderr) == (1, b"")

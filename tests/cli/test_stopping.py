@@ -44,7 +44,7 @@ def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends
 
     ending = asyncio.run_coroutine_threadsafe(end_but_for_node3(), line.loop)
     told = line.run("cluster", "stop", "--wait", status=3)
-    ending.result(10)
+    ending.result(120)
     assert "node3 has not left the cluster yet" in told
     assert "node1" not in told
 

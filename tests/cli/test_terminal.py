@@ -46,7 +46,7 @@ def test_control_characters_in_texts_of_users_are_escaped_in_coloured_output(lin
     ours, theirs = pty.openpty()
     environment = {**os.environ, "QUORATE_ROOT": str(line.root), "TERM": "xterm", "COLUMNS": "300"}
     subprocess.run(
-        [sys.executable, "-m", "quorate", "history", "list"], stdout=theirs, env=environment, check=True, timeout=60
+        [sys.executable, "-m", "quorate", "history", "list"], stdout=theirs, env=environment, check=True, timeout=240
     )
     os.close(theirs)
     shown = os.read(ours, 1 << 16).decode()
@@ -72,7 +72,7 @@ def test_output_is_only_ascii_in_the_c_locale(tmp_path: Path) -> None:
     environment = {**os.environ, "QUORATE_ROOT": str(tmp_path), "LC_ALL": "C"}
     told = subprocess.run(
         [sys.executable, "-m", "quorate", "cluster", "show-copy"],
-        capture_output=True, env=environment, check=False, timeout=60,
+        capture_output=True, env=environment, check=False, timeout=240,
     )  # fmt: skip
     assert (told.returncode, told.stdout) == (2, b"")
     assert b"  -> " in told.stderr

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import gc
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -20,7 +19,7 @@ from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import GroupFact, ResourceFact
 
-LIMIT_S = 30.0
+LIMIT_S = 60.0
 RIGHT_BUTTON = 3
 HOSTILE = "\x1b]0;owned\x07[bold]full"
 
@@ -44,7 +43,6 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
         fact = GroupFact(group=db, incarnation="2.a", number=1, resources={program: failed})
         made.do(made.world.put((keys.fact_group(2, db), fact)))
         yield made
-    gc.collect()
 
 
 class Person:

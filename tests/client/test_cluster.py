@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 
 import pytest
 from in_memory.two_nodes import TwoNodes
@@ -19,8 +20,10 @@ from quorate.client import (
     open_cluster,
 )
 from quorate.client.async_cluster import is_repeatable
+from quorate.client.links import Request
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent
+from quorate.runtime.http_clients import HttpRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import NewGroup
 from quorate.schema.history import PastChanges
@@ -92,14 +95,23 @@ def test_refused_change_names_every_problem_with_its_remedy(nodes: TwoNodes) -> 
     assert found == [("name_unknown", "did you mean web?"), ("name_unknown", "did you mean node2?")]
 
 
-def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(nodes: TwoNodes) -> None:
+def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
+    nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual = Request.to
+
+    def hasty_with_first(request: Request, url: str) -> HttpRequest:
+        made = usual(request, url)
+        return dataclasses.replace(made, connect_s=0.2, silence_s=0.2) if f":{nodes.first.port}" in url else made
+
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.cut)
         assert cluster.move_group("web", to="node2").wait().outcome == "done"
         nodes.do(nodes.first.restore())
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.hold_answers)
-        assert cluster.fetch(WhoAmI, "me", answer_limit_s=0.2).node == "node2"
+        monkeypatch.setattr(Request, "to", hasty_with_first)
+        assert cluster.fetch(WhoAmI, "me").node == "node2"
         nodes.call(nodes.first.release_answers)
 
 

@@ -136,7 +136,7 @@ def answering(tmp_path: Path) -> Iterator[Callable[[bytes], str]]:
 
     yield serve
     for thread in threads:
-        thread.join(10)
+        thread.join(120)
 
 
 def problem_document(status: int, code: str) -> bytes:

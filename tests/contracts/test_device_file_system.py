@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from loop_clock import leap
 from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.file_systems import is_released
@@ -28,7 +29,7 @@ from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
 
-LIMIT_S = 20.0
+LIMIT_S = 60.0
 NOTHING = Progress()
 
 
@@ -115,13 +116,16 @@ async def test_node_whose_path_hung_gets_the_newest_data_with_its_next_claim(
     target: Target, devices: tuple[str, str]
 ) -> None:
     """Such a node once kept its mount, used it again, and overwrote what the other node had written."""
-    one, two = Node(target, devices[0], limit_s=1.5), Node(target, devices[1])
+    one, two = Node(target, devices[0]), Node(target, devices[1])
     lost = await one.claim()
     await lost.renew(Progress(1, 10))
     save(lost, "log", "term 1")
     one.cable.clear()
+    renewing = asyncio.create_task(lost.renew(Progress(1, 10)))
+    await asyncio.sleep(0)
+    leap(LIMIT_S)
     with pytest.raises(StorageLost):
-        await lost.renew(Progress(1, 10))
+        await renewing
     await lost.give_up()
     taken = await two.claim()
     await taken.renew(Progress(2, 500))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import socket
 import ssl
-import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import aclosing, closing, suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import TypeVar
 import httpx2
 import msgspec
 import pytest
+from loop_clock import leap
 from servers.etcd_members import EtcdMembers, running_members
 from servers.etcd_pki import certificates, client_context
 from servers.http2_server import (
@@ -81,7 +81,7 @@ async def put(url: str) -> EtcdError | None:
     """Send a transaction on a new connection, and return its error."""
     async with EtcdClient([url]) as etcd_client:
         try:
-            await etcd_client.txn(PUT, timeout_s=1.0, repeatable=False)
+            await etcd_client.txn(PUT, timeout_s=PATIENCE_S, repeatable=False)
         except EtcdError as error:
             return error
     return None
@@ -96,9 +96,10 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
 
     def answer(stream: int) -> bytes:
         requests.append(stream)
+        leap(PATIENCE_S)
         return b""
 
-    async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url:
+    async with http2_server(answer) as url:
         assert type(await put(url)) is NoAnswer
         assert requests == [1]
         async with EtcdClient([url.replace("http:", "https:")], tls=tls) as etcd_client:  # the server never answers TLS
@@ -120,7 +121,12 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
     ],
 )
 async def test_answer_that_does_not_come_from_etcd_proves_nothing(frames: bytes) -> None:
-    async with asyncio.timeout(PATIENCE_S), http2_server(lambda _: frames) as url:
+    def answer(_: int) -> bytes:
+        if frames.startswith(b"HTTP"):  # this looks like the beginning of a long frame, so only the limit ends the wait
+            asyncio.get_running_loop().call_later(0.05, leap, PATIENCE_S)
+        return frames
+
+    async with http2_server(answer) as url:
         assert type(await put(url)) is NoAnswer
 
 
@@ -156,7 +162,7 @@ async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() 
     watching = False
     async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
         for _ in range(2):
-            assert (await etcd_client.range(RangeRequest(b"/k"), timeout_s=1.0)).header.revision == 5
+            assert (await etcd_client.range(RangeRequest(b"/k"), timeout_s=PATIENCE_S)).header.revision == 5
         watching = True
         async with aclosing(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S)) as messages:
             assert (await anext(messages)).events
@@ -182,9 +188,12 @@ async def test_member_in_a_far_site_is_reached_with_the_profile_wide(tmp_path: P
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(files.certificate, files.key)
 
+    loop = asyncio.get_running_loop()
+
     def answer_late(listener: socket.socket) -> None:
         with listener.accept()[0] as plain:
-            time.sleep(0.45)
+            assert plain.recv(1, socket.MSG_PEEK), "the handshake has begun"
+            loop.call_soon_threadsafe(leap, 0.45)
             with tls.wrap_socket(plain, server_side=True) as connection:
                 while b"/k" not in (part := connection.recv(65_536)):
                     assert part
@@ -198,7 +207,7 @@ async def test_member_in_a_far_site_is_reached_with_the_profile_wide(tmp_path: P
         served = asyncio.ensure_future(in_thread(answer_late, listener))
         urls = [f"https://127.0.0.1:{listener.getsockname()[1]}", "https://127.0.0.1:1"]
         async with EtcdClient(urls, tls=client_context(files), connect_s=WIDE.connect_limit_s) as etcd_client:
-            assert not (await etcd_client.range(RangeRequest(b"/k"), timeout_s=5.0)).kvs
+            assert not (await etcd_client.range(RangeRequest(b"/k"), timeout_s=PATIENCE_S)).kvs
         await served
 
 
@@ -262,8 +271,8 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
     """etcd names the same fields in its JSON."""
 
     def in_json(path: str, kind: type[Shown]) -> Shown:
-        text = httpx2.post(f"{url}{path}", content=b"{}", trust_env=False).content.replace(b'"ID"', b'"id"')
-        return msgspec.json.decode(text, type=kind, strict=False)
+        text = httpx2.post(f"{url}{path}", content=b"{}", trust_env=False, timeout=PATIENCE_S).content
+        return msgspec.json.decode(text.replace(b'"ID"', b'"id"'), type=kind, strict=False)
 
     url = member.client_url("a")
     status, shown = await etcd_client.status(url), in_json("/v3/maintenance/status", Status)

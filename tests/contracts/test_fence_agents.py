@@ -139,12 +139,12 @@ async def test_password_at_the_cut_of_a_long_output_is_removed_completely(tmp_pa
 
 
 def _ends(process: int) -> bool:
-    """Return True if the process ends within 10 s. It was killed, but no parent waits for it."""
+    """Return True if the process ends within a minute. It was killed, but no parent waits for it."""
     try:
         waited = os.pidfd_open(process)
     except ProcessLookupError:
         return True
     try:
-        return bool(select.select([waited], [], [], 10.0)[0])
+        return bool(select.select([waited], [], [], 60.0)[0])
     finally:
         os.close(waited)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import secrets
 import ssl
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Awaitable, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
+from loop_clock import leap
 from servers.etcd_pki import certificates
 from servers.object_servers import ACCOUNT_KEY, Kind, ObjectServers, container_sas, running_servers, write_credentials
 from servers.tcp_proxy import TcpProxy
@@ -22,6 +23,7 @@ from quorate.ports.light_witness import LightWitness, WitnessLost
 
 pytestmark = pytest.mark.slow
 KINDS: tuple[Kind, ...] = ("s3", "azure")
+LIMIT_S = 120.0
 OTHER_KEY = "A" * 86 + "=="
 
 
@@ -45,8 +47,17 @@ def record(generation: int, holder: int, claim: str = "x") -> LightRecord:
     return LightRecord(cluster="c-1", generation=generation, holder=holder, claim=claim)
 
 
-def way(kind: Kind, address: str, credentials: Path, limit_s: float = 20.0) -> LightWitness:
+def way(kind: Kind, address: str, credentials: Path, limit_s: float = LIMIT_S) -> LightWitness:
     return open_light_witness(kind, address, "c-1", credentials=credentials, limit_s=limit_s)
+
+
+async def runs_out_of_time(request: Awaitable[object], proxy: TcpProxy) -> None:
+    """Let the time limit of a request end while the proxy holds it."""
+    asking = asyncio.ensure_future(request)
+    await proxy.request_held.wait()  # the event loop continues meanwhile
+    leap(LIMIT_S)
+    with pytest.raises(WitnessLost, match=f"not answered for {LIMIT_S:g} s"):
+        await asking
 
 
 async def codes(witness: LightWitness) -> list[str]:
@@ -68,7 +79,7 @@ async def test_light_witness_uses_one_object_and_a_check_leaves_no_other_one(
 async def test_light_witness_works_in_a_bucket_without_a_prefix(servers: ObjectServers, credentials: Path) -> None:
     address = servers.address("s3", "").replace("/?", "?")
     cluster = secrets.token_hex(4)
-    witness = open_light_witness("s3", address, cluster, credentials=credentials, limit_s=20.0)
+    witness = open_light_witness("s3", address, cluster, credentials=credentials, limit_s=LIMIT_S)
     assert await codes(witness) == []
     assert await witness.read() is None
     assert await witness.swap(None, record(1, BOTH))
@@ -136,12 +147,10 @@ async def test_write_that_is_executed_late_does_not_replace_a_newer_record(
     other = way(kind, servers.address(kind, prefix), credentials)
     assert await other.swap(None, record(1, BOTH))
     async with TcpProxy(servers.port(kind)) as proxy:
-        slow = way(kind, servers.address(kind, prefix, port=proxy.port), credentials, limit_s=1.0)
+        slow = way(kind, servers.address(kind, prefix, port=proxy.port), credentials)
         assert await slow.read() == record(1, BOTH)
         proxy.hold_requests_like(b"PUT ")
-        with pytest.raises(WitnessLost, match="not answered"):
-            await slow.swap(record(1, BOTH), record(2, 1, "late"))
-        assert proxy.request_held.is_set()
+        await runs_out_of_time(slow.swap(record(1, BOTH), record(2, 1, "late")), proxy)
         assert await other.swap(record(1, BOTH), record(2, 2, "first"))
         proxy.release_requests()
         await proxy.answered.wait()
@@ -154,10 +163,9 @@ async def test_record_that_was_written_after_its_sender_gave_up_can_be_read(
     servers: ObjectServers, credentials: Path, prefix: str, kind: Kind
 ) -> None:
     async with TcpProxy(servers.port(kind)) as proxy:
-        witness = way(kind, servers.address(kind, prefix, port=proxy.port), credentials, limit_s=1.0)
+        witness = way(kind, servers.address(kind, prefix, port=proxy.port), credentials)
         proxy.hold_requests_like(b"PUT ")
-        with pytest.raises(WitnessLost, match="not answered"):
-            await witness.swap(None, record(1, 1, "mine"))
+        await runs_out_of_time(witness.swap(None, record(1, 1, "mine")), proxy)
         proxy.release_requests()
         await proxy.answered.wait()
         assert await witness.read() == record(1, 1, "mine")
@@ -169,11 +177,8 @@ async def test_request_to_a_silent_object_store_ends_after_the_time_limit(
 ) -> None:
     async with TcpProxy(servers.port(kind)) as proxy:
         proxy.hold_requests()
-        witness = way(kind, servers.address(kind, prefix, port=proxy.port), credentials, limit_s=0.5)
-        reading = asyncio.create_task(witness.read())
-        await proxy.request_held.wait()  # the event loop continues meanwhile
-        with pytest.raises(WitnessLost, match=r"not answered for 0\.5 s"):
-            await reading
+        witness = way(kind, servers.address(kind, prefix, port=proxy.port), credentials)
+        await runs_out_of_time(witness.read(), proxy)
 
 
 @pytest.mark.conformance("QU-30")

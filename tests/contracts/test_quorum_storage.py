@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import Protocol
 
 import pytest
+from loop_clock import leap
 from servers.iscsi_target import OpenDisk, Target, running_target
 from twins.quorum_storage_memory import MemoryStorage
 
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.block_device import RENEWALS, STARTS, BlockDevice, ClaimKey
 from quorate.adapters.quorum_storage.directory import Directory
+from quorate.adapters.quorum_storage.worker import Worker
 from quorate.files.mounts import Mount, mount_of
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Progress, QuorumStorage, StorageLost
 
@@ -389,6 +391,17 @@ async def test_storage_without_locks_is_refused(tmp_path: Path, kind: str) -> No
     assert [problem.code for problem in await way.check()] == ["quorum_storage_without_locks"]
 
 
+async def test_answer_of_the_storage_counts_if_a_busy_event_loop_sees_it_late() -> None:
+    worker, may_answer, has_answered = Worker("storage", 60.0), threading.Event(), threading.Event()
+    asking = asyncio.create_task(worker.run(may_answer.wait))
+    await asyncio.sleep(0)
+    worker._pool.submit(has_answered.set)
+    may_answer.set()
+    has_answered.wait()
+    leap(60.0)
+    assert await asking
+
+
 async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_path: Path) -> None:
     way, answers = Directory(tmp_path, limit_s=0.05), threading.Event()
     hanging = asyncio.create_task(way.worker.run(answers.wait))
@@ -400,7 +413,7 @@ async def test_storage_that_hangs_does_not_block_callers_and_keeps_no_lock(tmp_p
     answers.set()
     with pytest.raises(StorageLost):
         await hanging
-    async with asyncio.timeout(20.0):
+    async with asyncio.timeout(60):
         while not (tmp_path / "claim").exists() or (await Directory(tmp_path, limit_s=20.0).evidence()).locked:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 

@@ -56,7 +56,7 @@ class WellBehaved(ResourceType):
     async def control(self, verb: str, body: Json) -> Json:
         """Carry out the fault that `verb` names: `block` the event loop, `fail`, `fail_inside`, or `crash` the host.
 
-        The verbs `recover_inside`, `lock` and `unlock` are no faults. For any other verb, `control` returns `body`.
+        The verbs `recover_inside`, `lock`, `unlock` and `wait` are no faults. Any other verb returns `body`.
         """
         match verb:
             case "block":
@@ -70,6 +70,8 @@ class WellBehaved(ResourceType):
                 self.context.clear_failure()
             case "lock":
                 self.context.lock(str(body))
+            case "wait":
+                await asyncio.sleep(float(str(body)))
             case "unlock":
                 self.context.unlock()
             case "crash":

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
 from in_memory.node_context import SmallNode
 
 from quorate.node.context import LONGEST_REST_S
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_task_checks_again_if_the_service_took_a_step_during_its_check(tmp_path: Path) -> None:
     context = SmallNode(tmp_path).context
     asyncio.get_running_loop().call_soon(context.wake_waiting_tasks)

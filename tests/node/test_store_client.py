@@ -128,6 +128,7 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
 # ---------------------------------------------------------------- outcomes
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_answered_request_returns_its_result_and_a_time_of_sending(store: PrefixedStore) -> None:
     before = boot_time_s()
     outcome = await carry_out(store, READ, HASTY)
@@ -219,6 +220,7 @@ def test_revisions_of_a_key_do_not_change_when_its_prefix_is_removed() -> None:
     assert Position(1, 2) < Position(2, 1)
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent(store: PrefixedStore) -> None:
     """A disk that was slow for a moment once ended the groups of healthy nodes whose heartbeats were blocked."""
     asked, again = list[float](), asyncio.Event()
@@ -247,6 +249,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
         (CommitRequest(purposes.Join(), (Absent("b"),), (Put("a", b"1"),)), False),  # a second execution would do harm
     ],
 )
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
     request_: CommitRequest, *, answered: bool
 ) -> None:

@@ -11,6 +11,7 @@ from typing import ClassVar
 
 import pytest
 from in_memory.quiet_host import QuietHost
+from loop_clock import pass_time
 
 from quorate.adapters import sealing
 from quorate.model.resources.properties import PropertyValue
@@ -93,7 +94,7 @@ class Watcher:
         self.instance = Instance(spec, Watched, {}, self.resource_host)
 
     async def until(self, holds: Callable[[], bool]) -> None:
-        async with asyncio.timeout(20.0):
+        async with asyncio.timeout(60):
             while not holds():
                 self.resource_host.moved.clear()
                 await self.resource_host.moved.wait()
@@ -114,7 +115,7 @@ async def test_only_one_call_of_a_resource_type_runs_at_a_time() -> None:
         watcher.instance.handle_event(phases.OnlineWanted())
         for _ in range(20):
             watcher.control()
-            await asyncio.sleep(0.001)  # health checks run in between
+            await pass_time(0.001)  # health checks run in between
         await watcher.until(lambda: watcher.instance.resource.phase is phases.Phase.ONLINE)
         watcher.control()
         watcher.instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
@@ -137,7 +138,7 @@ async def test_terminate_starts_although_another_call_has_not_returned(call: str
             watcher.instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
         await Watched.entered.wait()
         watcher.instance.handle_event(phases.EndWanted("it takes too long"))
-        async with asyncio.timeout(5.0):
+        async with asyncio.timeout(60):
             while (call, "terminate") not in Watched.together:  # noqa: ASYNC110
                 await asyncio.sleep(0.001)
     finally:

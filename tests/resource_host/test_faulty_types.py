@@ -34,6 +34,7 @@ from quorate.wire.host_channel import (
     Online,
     Open,
     Report,
+    ReportedState,
     State,
 )
 
@@ -95,7 +96,7 @@ def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(
 
     service.send(Open(resource, "faulty_type:Faulty", "faulty", {"fault": fault}, **TIMES), Online(resource, 1))  # type: ignore[arg-type]
     if outcome == "offline":
-        service.until(lambda report: isinstance(report, State) and report.state.value == "online")
+        service.state(ReportedState.ONLINE, resource)
         service.send(Offline(resource, 1))
     service.until(is_outcome)
     service.send(Control(1, "neighbour", "echo", "works"), Offline(resource, 1))
@@ -132,10 +133,10 @@ def folder(tmp_path: Path) -> Iterator[Path]:
         group.rmdir()
 
 
-def come_online(service: ServiceEnd, fault: str, resource: str = "r") -> State:
+def come_online(service: ServiceEnd, fault: str, resource: str = "r", limit_ms: int = 60_000) -> State:
     """Bring a resource with this fault online. Return its state after the attempt."""
     properties: dict[str, PropertyValue] = {"fault": f"online {fault}"}
-    service.send(Open(resource, "faulty_type:Faulty", "faulty", properties, deadlock_timeout_ms=2000))
+    service.send(Open(resource, "faulty_type:Faulty", "faulty", properties, deadlock_timeout_ms=limit_ms))
     service.send(Online(resource, 1))
     state = service.until(lambda report: isinstance(report, State) and report.state.value in ("online", "failed"))
     assert isinstance(state, State)
@@ -174,7 +175,7 @@ def test_type_without_end_of_its_memory_fails_and_a_blocked_event_loop_ends_its_
     with own_host(folder) as host:
         service = host.connect()
         assert come_online(service, "takes_memory", "s").detail == "online raised MemoryError()"
-        assert come_online(service, "blocks_on_signal").state.value == "online"
+        assert come_online(service, "blocks_on_signal", limit_ms=2000).state.value == "online"
         host.process.send_signal(signal.SIGUSR1)
         assert host.wait() == EXIT_DEADLOCK
 

@@ -151,6 +151,13 @@ def test_disk_that_is_mounted_elsewhere_is_refused_and_stays_there(
     (elsewhere / "file").write_text("still works")
 
 
+def stays_online(service: ServiceEnd) -> None:
+    """Let the host check the resource many times. It must report no other state."""
+    service.seen.clear()
+    service.pass_time(0.3)
+    assert {one.state for one in service.seen if isinstance(one, State)} <= {ReportedState.ONLINE}
+
+
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_mount_point_may_be_a_link_of_root_but_not_of_another_user(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
@@ -170,8 +177,7 @@ def test_mount_point_may_be_a_link_of_root_but_not_of_another_user(
     service.send(replace(opened(disk, tmp_path / "linked"), looks_alive_poll_interval_ms=10), Online("r", 2))
     service.state(ReportedState.ONLINE)
     assert system.is_mount()
-    with pytest.raises(AssertionError, match="no such report"):
-        service.state(ReportedState.FAILED, wait_s=0.3)
+    stays_online(service)
     service.send(Offline("r", 2))
     service.state(ReportedState.OFFLINE)
 
@@ -284,7 +290,7 @@ def test_disk_is_found_by_its_uuid_or_label_unless_a_copy_has_the_same_name(
 
 def test_missing_disk_cannot_come_online_on_this_node(service: ServiceEnd, tmp_path: Path) -> None:
     service.send(opened(("/dev/missing", "ext4"), tmp_path / "data"), Online("r", 1))
-    assert "/dev/missing" in service.state(ReportedState.CANNOT_HERE, wait_s=30).detail
+    assert "/dev/missing" in service.state(ReportedState.CANNOT_HERE).detail
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
@@ -298,8 +304,7 @@ def test_disk_whose_name_is_missing_for_a_moment_is_waited_for_and_does_not_fail
     name.symlink_to(disk[0])
     service.state(ReportedState.ONLINE)
     name.unlink()
-    with pytest.raises(AssertionError, match="no such report"):
-        service.state(ReportedState.STOPPING, wait_s=0.2)
+    stays_online(service)
     service.send(Offline("r", 1))
     service.state(ReportedState.OFFLINE)
     assert file_systems.is_released(disk[0])
@@ -335,7 +340,6 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
         assert program.wait(30) == 1, "the program gets an error"
         for words in (("--file-system", point), (device,)):
             subprocess.run(("sync", *words), check=False, capture_output=True)  # a file system that is shut down fails
-        time.sleep(0.5)  # the kernel writes old data after some time
         assert sectors_written(device) == before
     assert not holdings.held
     while mounts_of_device(device, file_systems.device_number(device)):

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
+from loop_clock import leap, pass_time
 
 from quorate.model.base import replace
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
@@ -15,7 +16,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.sdk.memory import MemoryProcesses, World
 from quorate.wire.host_channel import Open
 
-LIMIT_S = 20.0
+LIMIT_S = 60.0
 HOUR_MS = 3_600_000
 
 
@@ -26,7 +27,7 @@ async def http_server(*statuses: int, delay_s: float = 0.0) -> AsyncIterator[tup
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
-        await asyncio.sleep(delay_s)
+        leap(delay_s)
         answered.append(statuses[min(len(answered), len(statuses) - 1)])
         writer.write(f"HTTP/1.1 {answered[-1]} X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n".encode())
         writer.close()
@@ -102,7 +103,7 @@ async def test_new_or_changed_check_is_tried_at_once_and_other_changes_do_not_di
         async with repeating(spec) as (check, results):
             assert await results.get() == CheckResult(check_id=url, state="passing", has_passed=True)
             check.run(replace(spec, name="other"), processes, boot_time_s())
-            await asyncio.sleep(0.2)
+            await pass_time(0.2)
             check.run(with_check(f"{url}/new", interval_ms=HOUR_MS), processes, boot_time_s())
             assert await results.get() == CheckResult(
                 check_id=f"{url}/new", state="failing", problem="HTTP status 404", has_passed=True
@@ -116,8 +117,9 @@ async def test_slow_answer_passes_within_the_time_limit_and_fails_after_it() -> 
         _,
     ):  # the HTTP library has a limit of 5 s unless it is told not to
         spec, processes = with_check(url), MemoryProcesses(World())
-        tries = (try_health_check(one, processes) for one in (spec, replace(spec, health_check_timeout_ms=100)))
-        assert await asyncio.gather(*tries) == ["", "no answer within 100 ms"]
+        assert await try_health_check(spec, processes) == ""
+        hasty = replace(spec, health_check_timeout_ms=5000)
+        assert await try_health_check(hasty, processes) == "no answer within 5000 ms"
 
 
 @pytest.mark.parametrize("scheme", ["http", "tcp"])

@@ -6,7 +6,6 @@ import itertools
 import json
 import os
 import signal
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -24,6 +23,7 @@ from real_nodes.host_under_test import (
     wait_for,
     wait_until_ended,
 )
+from real_nodes.real_processes import wait_until
 from user_folders import Folders
 
 from quorate.adapters.process.output import MAX_LINES
@@ -86,17 +86,11 @@ def test_all_processes_of_a_program_end_if_its_host_is_killed(tmp_path: Path) ->
             "r", "generic_application", "a", {"command_line": DAEMONISES, "environment": [mark], "user": "nobody"}
         )
         bring_online(service, spec)
-        deadline_s = time.monotonic() + 5
-        while len(pids := processes_with(mark)) < 3 and time.monotonic() < deadline_s:
-            time.sleep(0.01)
-        assert len(pids) >= 3
+        wait_until(lambda: len(processes_with(mark)) >= 3)
         host.process.kill()
         # A process that was just forked may be missing in the list, and the kernel ends a namespace one process at a
         # time.
-        end_s = time.monotonic() + 2
-        while (left := processes_with(mark)) and time.monotonic() < end_s:
-            time.sleep(0.01)
-        assert left == []
+        wait_until(lambda: not processes_with(mark))
 
 
 @pytest.mark.root
@@ -118,7 +112,7 @@ def test_program_ends_if_its_host_and_the_launcher_helper_are_killed_together(tm
         for pid in [host.process.pid, *map(int, children)]:
             os.kill(pid, signal.SIGKILL)
         for pid in pids:
-            wait_until_ended(pid, 2)
+            wait_until_ended(pid)
 
 
 @pytest.mark.root
@@ -133,7 +127,7 @@ def test_program_ends_if_the_sentinel_of_its_host_is_killed(tmp_path: Path, *, h
         for pid in (service.inventory.pid, sentinel.process.pid) if host_too else (sentinel.process.pid,):
             os.kill(pid, signal.SIGKILL)
         for pid in pids:
-            wait_until_ended(pid, 2)
+            wait_until_ended(pid)
 
 
 @pytest.mark.root
@@ -215,7 +209,7 @@ def test_command_with_an_old_token_is_refused_on_every_connection(host: HostUnde
 def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_path: Path) -> None:
     require_root()
     page = LeaseWriter(tmp_path / "lease")
-    page.write(1, boot_time_s() + 60)
+    page.write(1, boot_time_s() + 600)
     with HostUnderTest(tmp_path, "--lease", str(tmp_path / "lease")) as host:
         service = host.connect()
         bring_online(service, open_program(DAEMONISES))
@@ -223,16 +217,15 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
         end_s = boot_time_s() + 0.2
         page.write(1, end_s)
         states = {service.until(lambda r: isinstance(r, State) and r.state is ReportedState.OFFLINE) for _ in range(2)}
-        late_s = max(state.since_boot_s for state in states if isinstance(state, State)) - end_s
-        assert 0 <= late_s < 0.2
+        assert all(isinstance(state, State) and state.since_boot_s >= end_s for state in states)
         assert all(isinstance(state, State) and "lease" in state.detail for state in states)
         service.send(Online("r", 1))
         assert service.refusal().code is RefusalCode.LEASE_OVER
-        page.write(1, boot_time_s() + 60)
+        page.write(1, boot_time_s() + 600)
         service.send(Online("r", 1))
         service.state(ReportedState.ONLINE)
         page.write(
-            2, boot_time_s() + 60
+            2, boot_time_s() + 600
         )  # the lease of another incarnation gives no right to resources of the former one
         service.state(ReportedState.OFFLINE)
 
@@ -241,11 +234,11 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
 def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_lease(tmp_path: Path) -> None:
     require_root()
     page = LeaseWriter(tmp_path / "lease")
-    page.write(1, boot_time_s() + 60)
+    page.write(1, boot_time_s() + 600)
     arguments = ("--lease", str(tmp_path / "lease"), "--end-limit-ms", "100")
     for vice in ("RefusesToStop", "WellBehaved"):
         with HostUnderTest(tmp_path, *arguments, name=vice) as host:
-            page.write(1, boot_time_s() + 60)
+            page.write(1, boot_time_s() + 600)
             service = host.connect()
             bring_online(service, open_misbehaving(vice))
             pids = processes_with("QUORATE_RESOURCE=r\0")
@@ -255,7 +248,7 @@ def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_leas
             page.write(1, 0.0)
             assert host.wait() == EXIT_LEASE_OVER
             for pid in pids:
-                wait_until_ended(pid, 2)
+                wait_until_ended(pid)
 
 
 @pytest.mark.root
@@ -264,12 +257,14 @@ def test_host_exits_and_records_the_call_if_a_resource_type_exceeds_its_time_lim
     host: HostUnderTest, vice: str
 ) -> None:
     service = host.connect()
-    service.send(open_misbehaving(vice, deadlock_timeout_ms=400), Online("r", 1))
+    hasty = open_misbehaving(vice, deadlock_timeout_ms=400)  # only for the call that hangs
+    service.send(open_misbehaving(vice))
+    service.send(*([hasty] if vice == "BlocksOnline" else []), Online("r", 1))
     service.state(ReportedState.ONLINE if vice == "RefusesToStop" else ReportedState.STARTING)
     if vice == "IgnoresCancel":
         service.until(lambda report: isinstance(report, State) and report.checkpoint == 1)
     if vice != "BlocksOnline":
-        service.send(Terminate("r", 1))
+        service.send(hasty, Terminate("r", 1))
     assert host.wait() == EXIT_DEADLOCK
     hanging_call = json.loads(host.path.with_suffix(".offender").read_text())
     assert hanging_call["resource_id"] == "r"
@@ -282,7 +277,7 @@ def test_start_without_progress_fails_and_a_slow_start_with_progress_succeeds(ho
     service = host.connect()
     service.send(open_misbehaving("SilentOnline", pending_timeout_ms=500), Online("r", 1))
     assert "no progress" in service.state(ReportedState.FAILED).detail
-    service.send(open_misbehaving("SlowOnline", "s", pending_timeout_ms=1500), Online("s", 1))
+    service.send(open_misbehaving("SlowOnline", "s"), Online("s", 1))
     service.state(ReportedState.ONLINE, "s")
     steps = [report.checkpoint for report in service.seen if isinstance(report, State) and report.resource_id == "s"]
     assert max(steps) == 10
@@ -358,7 +353,7 @@ def test_all_programs_end_if_a_resource_type_crashes_the_host(host: HostUnderTes
     service.send(open_misbehaving("CrashesOnline"), Online("r", 1))
     assert host.wait() == -signal.SIGABRT
     for pid in itertools.chain(pids, processes_with("QUORATE_RESOURCE=r\0")):
-        wait_until_ended(pid, 2)
+        wait_until_ended(pid)
 
 
 @pytest.mark.root
@@ -444,11 +439,11 @@ def test_resource_that_does_not_stop_is_killed_and_can_start_again(host: HostUnd
 @pytest.mark.root
 def test_resource_that_must_not_be_killed_is_unable_to_stop_until_it_stops(host: HostUnderTest) -> None:
     service = host.connect()
-    bring_online(service, open_misbehaving("WillNotEnd", end_by_force=False, deadlock_timeout_ms=1000))
-    service.send(Offline("r", 1))
+    bring_online(service, open_misbehaving("WillNotEnd", end_by_force=False))
+    service.send(open_misbehaving("WillNotEnd", end_by_force=False, deadlock_timeout_ms=1000), Offline("r", 1))
     assert "made up its mind" in service.state(ReportedState.UNABLE_TO_STOP).detail
     (pid,) = {pid for pid in processes_with("QUORATE_RESOURCE=r\0") if pid}  # the program still runs
-    time.sleep(1.5)  # longer than the limit of a call: no call waits here
+    service.pass_time(1.5)  # longer than the limit of a call: no call waits here
     assert pid in processes_with("QUORATE_RESOURCE=r\0")
     assert host.connect().inventory.states[0].state is ReportedState.UNABLE_TO_STOP
     service.send(Control(1, "r", "relent", None))

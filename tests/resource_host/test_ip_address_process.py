@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from pathlib import Path
 
 import pytest
@@ -40,7 +39,7 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
             bring_online(service, spec)
             assert guard.protected() == (ADDRESS,)
             assert [type(holding) for holding in sentinel.held] == [AddressHolding]
-            assert who_has(client) is not None
+            assert who_has(client, 10_000) is not None
             service.send(Offline("r", 1))
             service.state(ReportedState.OFFLINE)
             assert guard.protected() == ()
@@ -79,10 +78,10 @@ def test_answer_of_another_interface_of_the_owner_is_no_conflict(
         service = host.connect()
         spec = Open("r", "ip_address", "address", {"address": "198.51.100.7", "probe_limit_ms": 600})
         service.send(spec, Prepare("r"))
-        time.sleep(0.2)  # the start interrupts the early probe, so the address is probed again when it is online
+        service.pass_time(0.2)  # the start interrupts the early probe, so the address is probed again when it is online
         service.send(Online("r", 1))
         service.state(ReportedState.ONLINE)
-        time.sleep(0.6)
+        service.pass_time(0.6)
         service.send(Control(1, "r", "announce"))
         service.answer(1)
         assert not [one for one in service.seen if isinstance(one, State) and "in use" in one.detail]
@@ -111,7 +110,7 @@ def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_t
             assert "another resource on this node has" in service.state(ReportedState.CANNOT_HERE, "second").detail
             service.send(Offline("second", 2))
             service.state(ReportedState.OFFLINE, "second")
-            assert who_has(client) is not None
+            assert who_has(client, 10_000) is not None
             assert guard.protected() == (ADDRESS,)
     finally:
         guard.close()
@@ -136,7 +135,7 @@ def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
             bring_online(service, spec)
             assert guard.protected() == (ADDRESS_6,)
             assert sentinel.held[0].address == ADDRESS_6  # type: ignore[union-attr]
-            assert who_has(client, address=ADDRESS_6) is not None
+            assert who_has(client, 10_000, address=ADDRESS_6) is not None
             service.send(Offline("r", 1))
             service.state(ReportedState.OFFLINE)
             assert guard.protected() == ()
@@ -194,6 +193,9 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
         "link delete link0": (new_cable, own),  # a bond or VLAN is made again
     }
 
+    def is_repaired(report: object) -> bool:
+        return isinstance(report, LogRecord) and "works again" in report.text
+
     def ip(*commands: str) -> None:
         for command in commands:
             run("ip", "-n", owner.name, *command.split())
@@ -212,15 +214,17 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
         service.state(ReportedState.ONLINE)
         service.seen.clear()
         for fault, repairs in faults.items():
-            time.sleep(0.3)  # a change of the order of the addresses is followed by a second log line
+            service.pass_time(0.3)  # a change of the order of the addresses is followed by a second log line
             service.send(Control(1, "r", "announce"))
             service.answer(1)
+            earlier = len(service.seen)
             ip(fault)
-            time.sleep(0.25)  # health checks run in the gap
+            service.pass_time(0.25)  # health checks run in the gap
             ip(*repairs)
             run("ip", "-n", client.name, "link", "set", "link0", "up")
-            service.until(lambda report: isinstance(report, LogRecord) and "works again" in report.text)
-            assert who_has(client) is not None, fault
+            if not any(map(is_repaired, service.seen[earlier:])):  # the host itself repairs the first fault
+                service.until(is_repaired)
+            assert who_has(client, 10_000) is not None, fault
             assert [one.address for one in routes.addresses() if "192." in one.address] == [owner.own, ADDRESS]
             index = next(link.index for link in routes.links() if link.name == "link0")
             assert set(sentinel.held) == {AddressHolding(index, ADDRESS, 24)}
@@ -237,6 +241,7 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
 def test_address_is_announced_again_after_a_minute(cable: tuple[Namespace, Namespace], tmp_path: Path) -> None:
     owner, client = cable
     with HostUnderTest(tmp_path, prefix=("ip", "netns", "exec", owner.name)) as host:
-        bring_online(host.connect(), Open("r", "ip_address", "address", {"address": ADDRESS}))
-        time.sleep(10)  # the announcements of the start are over
+        service = host.connect()
+        bring_online(service, Open("r", "ip_address", "address", {"address": ADDRESS}))
+        service.pass_time(10)  # the announcements of the start are over
         run("ip", "netns", "exec", client.name, *hear_announcements("link0", ADDRESS, 1, 90))

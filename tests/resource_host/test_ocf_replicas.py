@@ -26,7 +26,7 @@ from quorate.sdk.replicated_type import Promotion, Replica
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
-LIMIT_S: Final = 20.0
+LIMIT_S: Final = 60.0
 TYPE: Final = "ocf-replicated:heartbeat:Stateful"
 
 

@@ -95,13 +95,15 @@ async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate)
     for context, answer in ((None, ASK_FOR_PASSWORD), (tls, ASK_FOR_PASSWORD), (tls, WELCOME)):
-        async with false_primary(1, context, answer) as got, asyncio.timeout(LIMIT_S):
+        visits = asyncio.Queue[None]()
+        async with false_primary(1, context, answer, visits) as got, asyncio.timeout(LIMIT_S):
             await replicas[2].position()
             await replicas[2].fits()
             while "cannot log in to the primary on n1" not in replicas[2].problem() and not got:
                 await replicas[2].position()
                 await replicas[2].fits()
-            await asyncio.sleep(0.2)  # the receiver of PostgreSQL itself tries every 0.1 s
+            for _ in range(visits.qsize() + 2):  # the receiver of PostgreSQL has ended a try, and begun the next
+                await visits.get()
         assert not got.removeprefix(b"X\0\0\0\4"), "that is only the end of a connection"
 
 

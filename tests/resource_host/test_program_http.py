@@ -11,6 +11,8 @@ import pytest
 from quorate.resource_host.facilities.program_http import BODY_LIMIT_BYTES, serve_request
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest
 
+pytestmark = pytest.mark.usefixtures("in_virtual_time")
+
 REQUEST = b"GET /v1/state HTTP/1.1\r\nHost: cluster\r\n\r\n"
 
 
@@ -42,7 +44,8 @@ async def test_nothing_waits_for_the_answer_to_a_program_that_has_left() -> None
         program.sendall(REQUEST)
         program.shutdown(socket.SHUT_WR)
         asyncio.get_running_loop().call_later(0.05, program.close)
-        await asyncio.wait_for(serve(own, 600), 60)
+        async with asyncio.timeout(60):
+            await serve(own, 600)
 
 
 async def test_body_in_chunks_is_counted_whatever_its_headers_say() -> None:

@@ -35,13 +35,13 @@ class Socket(http.client.HTTPConnection):
     """The way from this test to the cluster, as a program of the resource has it."""
 
     def __init__(self, path: Path) -> None:
-        super().__init__("cluster", timeout=20)
+        super().__init__("cluster", timeout=60)
         self.path = path
 
     @override
     def connect(self) -> None:
         self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(20)
+        self.sock.settimeout(60)
         self.sock.connect(str(self.path))
 
 
@@ -175,13 +175,13 @@ def test_program_that_misuses_its_socket_disturbs_no_other_resource(tmp_path: Pa
     bring_online(service, open_program("sleep 86400"))
     idle = [socket.socket(socket.AF_UNIX) for _ in range(50)]
     for one in idle:
-        one.settimeout(20)  # like curl: if the queue was full, Linux would refuse the connection at once
+        one.settimeout(60)  # like curl: if the queue was full, Linux would refuse the connection at once
         one.connect(str(path))
     waiting = Socket(path)
     waiting.request("GET", "/v1/state")
-    assert not select.select([waiting.sock], [], [], 0.2)[0], "it waits until another connection ends"
     bring_online(service, open_program("sleep 86400", "s"))
     assert ask(tmp_path / "s.sock", "GET", "/v1/state")[0] == 200
+    assert not select.select([waiting.sock], [], [], 0)[0], "it waits until another connection ends"
     for one in idle:
         one.close()
     assert waiting.getresponse().status == 200

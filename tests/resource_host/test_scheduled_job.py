@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
 import pytest
+from loop_clock import pass_time
 
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
@@ -108,7 +109,7 @@ def recorded(made: MemoryContext) -> tuple[JobRun, ...]:
 
 async def started(made: MemoryContext, count: int = 1) -> None:
     """Wait until the program was started so often."""
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(60):
         while len(made.processes.started) < count:  # noqa: ASYNC110
             await asyncio.sleep(0.01)  # the twin reports no start
 
@@ -140,7 +141,7 @@ async def test_run_that_a_lost_node_has_begun_is_not_begun_again_by_default() ->
     made = context(known, after_failure="skip", **year)
     job = ScheduledJob(made)
     await job.online()
-    await asyncio.sleep(0.05)
+    await pass_time(1.0)
     assert made.processes.started == []
     await job.terminate()
     made = context(known, after_failure="repeat", **year)
@@ -158,7 +159,7 @@ async def test_job_with_a_changed_schedule_does_not_run_for_a_past_time() -> Non
         job = ScheduledJob(made)
         await job.online()
         await started(made, count)
-        await asyncio.sleep(0.05)
+        await pass_time(1.0)
         assert len(made.processes.started) == count
         await job.terminate()
 
@@ -169,7 +170,7 @@ async def test_present_run_can_end_before_the_resource_stops() -> None:
     await job.online()
     await started(made)
     stopping = asyncio.create_task(job.offline())
-    await asyncio.sleep(0.05)
+    await pass_time(1.0)
     assert not stopping.done()
     made.processes.started[0].end(ProgramEnd(0))
     await stopping

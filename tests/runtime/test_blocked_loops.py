@@ -26,7 +26,7 @@ FAULTS = {
 async def test_blocking_work_is_found_in_a_task_of_a_server_but_not_in_a_thread(
     finding: str, tmp_path: Path, hidden_faults: Callable[[], str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(loop_watch, "LONGEST_CALLBACK_S", 0.05)
+    monkeypatch.setattr(loop_watch, "LONGEST_CALLBACK_S", 0.05 / loop_watch.slowdown())
     (tmp_path / "var/lib/quorate").mkdir(parents=True)
     module: dict[str, Any] = {"folder": tmp_path, "write_file": write_file, "ChildProgram": ChildProgram}
     source = f"import time\ndef work():\n    {FAULTS[finding]}\nasync def task():\n    work()"

@@ -37,9 +37,9 @@ class LifeLine:
     async def started(self) -> None:
         assert await in_thread(os.read, self._reading, 1) == b"\n"
 
-    async def all_ended(self, wait_s: float = 60.0) -> bool:
+    async def all_ended(self) -> bool:
         os.dup2(self._reading, self.writing)  # closes this process's end for writing
-        return bool((await in_thread(select.select, [self._reading], [], [], wait_s))[0])
+        return bool((await in_thread(select.select, [self._reading], [], [], 60.0))[0])
 
 
 @pytest.fixture
@@ -90,10 +90,11 @@ async def test_grandchild_that_holds_the_output_is_killed_and_not_waited_for(run
     assert await line.all_ended()
 
 
-async def test_server_that_a_program_has_started_can_be_left_running(run: Run, line: LifeLine) -> None:
-    ended = await run(line.program("sleep 600 & echo $!", leaves_children=True))
-    assert not await line.all_ended(0.1)
-    os.kill(int(ended.output), signal.SIGKILL)
+async def test_server_that_a_program_has_started_can_be_left_running(run: Run, line: LifeLine, tmp_path: Path) -> None:
+    await run(line.program(f"(until [ -e {tmp_path}/go ]; do sleep 0.01; done; STARTED) &", leaves_children=True))
+    (tmp_path / "go").touch()
+    await line.all_ended()
+    await line.started()
 
 
 async def test_program_and_its_children_are_killed_when_the_caller_leaves(run: Run, line: LifeLine) -> None:

@@ -7,8 +7,11 @@ import contextlib
 import gc
 import gzip
 import os
+import select
 import socket
+import struct
 from collections.abc import Awaitable, Callable
+from typing import Any
 
 import pytest
 from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
@@ -88,3 +91,24 @@ async def test_request_that_is_cancelled_at_any_moment_before_tls_leaves_no_sock
                 assert set(os.listdir("/proc/self/fd")) <= before, f"cancelled after {rounds} rounds"  # noqa: PTH208
         finally:
             gc.enable()
+
+
+def test_connection_that_is_reset_before_tls_leaves_no_socket_open(monkeypatch: pytest.MonkeyPatch) -> None:
+    connect, made = socket.create_connection, list[int]()
+
+    def connect_and_reset(*arguments: Any, **named: Any) -> socket.socket:
+        connection = connect(*arguments, **named)
+        with listener.accept()[0] as accepted:
+            accepted.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # closing resets it
+        select.select([connection], [], [])
+        made.append(connection.fileno())
+        return connection
+
+    monkeypatch.setattr(socket, "create_connection", connect_and_reset)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", limit_s=600, most_bytes=1)
+        with contextlib.closing(BlockingHttpClient(tls=False)) as client, pytest.raises(NoAnswer) as raised:
+            client.send(request)
+        with pytest.raises(OSError, match="Bad file descriptor"):
+            os.fstat(made[0])
+    assert not raised.value.was_sent

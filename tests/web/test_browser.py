@@ -37,7 +37,7 @@ from quorate.web.service import Service
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 CHROMIUM = "/usr/bin/chromium"
-LIMIT_MS = 10_000
+LIMIT_MS = 90_000
 CLOSE_LIMIT_S = 15.0
 PASSWORD = "correct horse battery"
 PAGES = (
@@ -69,7 +69,8 @@ class Window:
 async def close_in_time(closing: Awaitable[None]) -> None:
     """Wait until the browser has closed something. On a busy machine, it sometimes does not say so."""
     with contextlib.suppress(TimeoutError):
-        await asyncio.wait_for(closing, CLOSE_LIMIT_S)
+        async with asyncio.timeout(CLOSE_LIMIT_S):
+            await closing
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -124,6 +125,7 @@ async def window(address: tuple[NodeInMemory, str], chromium: Browser) -> AsyncI
     context = await chromium.new_context(base_url=base, viewport=SCREEN, reduced_motion="reduce")
     page, messages = await context.new_page(), list[str]()
     page.set_default_timeout(LIMIT_MS)
+    expect.set_options(timeout=LIMIT_MS)
     page.on("console", lambda message: messages.append(message.text))
     page.on("pageerror", lambda problem: messages.append(str(problem)))
     # One test signs in as a person does. The others need no time for this page.

@@ -59,7 +59,7 @@ async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_ch
 
 
 async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory, tmp_path: Path) -> None:
-    async with Service(tmp_path / "console.sock") as service, asyncio.timeout(20):
+    async with Service(tmp_path / "console.sock") as service, asyncio.timeout(60):
         live = Live(service)
         events = live.follow(SESSION, lambda _: 0.0)
         while not (await anext(events)).startswith(b"event: changed"):

@@ -21,6 +21,7 @@ from typing import Final
 import file_and_request_parsers
 import pytest
 from file_and_request_parsers import Parser
+from in_every_process.loop_watch import slowdown
 from in_memory.node_in_memory import cluster_spec, node_spec
 from in_soak import SEED, first
 
@@ -341,14 +342,14 @@ def large(sample: bytes, most_bytes: int) -> Iterator[bytes]:
 
 def read(name: str, data: bytes) -> None:
     """Call the parser. Fail if it raises an undeclared error, or takes longer than a service may hang."""
-    parser, began_s = PARSERS[name], time.process_time()
+    parser, began_s = PARSERS[name], time.thread_time()
     try:
         parser.read(data)
     except parser.refusals:
         pass
     except Exception as problem:
         raise AssertionError(f"{name}: {data[:400]!r}") from problem
-    assert time.process_time() - began_s < LIMIT_S, f"{name}: {len(data)} bytes: {data[:400]!r}"
+    assert time.thread_time() - began_s < LIMIT_S * slowdown(), f"{name}: {len(data)} bytes: {data[:400]!r}"
 
 
 @pytest.mark.parametrize("count", first(1, [300, 100_000]))
@@ -368,12 +369,12 @@ def test_longest_input_needs_little_time_of_the_processor(name: str) -> None:
 
 def test_suggestion_for_a_wrong_name_is_quick_among_30000_names() -> None:
     names = [f"customer-database-production-{number:05}" for number in range(30_000)]
-    began_s = time.process_time()
+    began_s = time.thread_time()
     assert (
         unknown_name("group", "customer-database-prodution-04711", names, "name").remedy
         == f"did you mean {names[4711]}?"
     )
-    assert time.process_time() - began_s < LIMIT_S
+    assert time.thread_time() - began_s < LIMIT_S * slowdown()
 
 
 @pytest.mark.parametrize("name", PARSERS)

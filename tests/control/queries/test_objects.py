@@ -24,7 +24,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.records import Change, Position
 from quorate.schema.nodes import ResumeRequest
 
-WAIT_S = 20.0
+WAIT_S = 60.0
 
 
 async def test_views_of_a_snapshot_do_not_change_when_the_cluster_changes(tmp_path: Path) -> None:

@@ -1,7 +1,7 @@
 """Notice what a server survives, but must not do: block its event loop, or have an error in a task.
 
 Each finding is appended to the file that the variable `FINDINGS` names. Only the processor time of the loop's own
-thread counts, so a busy machine causes no finding.
+thread counts, so a busy machine causes no finding. The limit grows while coverage is measured.
 """
 
 from __future__ import annotations
@@ -34,6 +34,11 @@ _NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing")
 _ON_PURPOSE = "resource_host/own_code"
 """No code of the type may run while its processes are killed."""
 _FOLDERS_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
+
+
+def slowdown() -> int:
+    """Return how many times longer Python code can take in this thread, because its coverage is measured."""
+    return 1 if sys.gettrace() is None else 5
 
 
 def _note(finding: str) -> None:
@@ -111,7 +116,7 @@ def _run_callback(handle: asyncio.Handle) -> None:
     callback = handle._callback  # type: ignore[attr-defined]
     began_s = time.thread_time() - _collections.total_s
     _RUN_CALLBACK(handle)
-    if (took_s := time.thread_time() - _collections.total_s - began_s) > LONGEST_CALLBACK_S:
+    if (took_s := time.thread_time() - _collections.total_s - began_s) > LONGEST_CALLBACK_S * slowdown():
         task = getattr(callback, "__self__", None)
         code = getattr(task.get_coro(), "cr_code", None) if isinstance(task, asyncio.Task) else None
         code = code or getattr(callback, "__code__", None)

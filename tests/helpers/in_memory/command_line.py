@@ -41,7 +41,7 @@ class CommandLine:
 
     def do(self, work: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine in the thread of the cluster."""
-        return asyncio.run_coroutine_threadsafe(work, self.loop).result(10)
+        return asyncio.run_coroutine_threadsafe(work, self.loop).result(120)
 
 
 @contextlib.contextmanager
@@ -61,7 +61,7 @@ def command_line(tmp_path: Path) -> Iterator[CommandLine]:
 
     thread = threading.Thread(target=lambda: asyncio.run(serve()))
     thread.start()
-    world, loop, ended = made.result(10)
+    world, loop, ended = made.result(120)
     try:
         yield CommandLine(world, loop, tmp_path)
     finally:

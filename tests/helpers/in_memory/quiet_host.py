@@ -97,7 +97,7 @@ class QuietHost(ResourceHost):
 
     async def until_state(self, state: ReportedState) -> None:
         """Wait until this is the last state that a resource has reported."""
-        async with asyncio.timeout(20.0):
+        async with asyncio.timeout(60):
             while self.states[-1:] != [state]:
                 self.moved.clear()
                 await self.moved.wait()

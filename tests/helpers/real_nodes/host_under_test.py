@@ -26,6 +26,7 @@ from quorate.wire.holdings import encode as encode_holding
 from quorate.wire.host_channel import (
     Command,
     CommandRefused,
+    Control,
     ControlAnswer,
     InventoryReport,
     Online,
@@ -40,7 +41,9 @@ from quorate.wire.host_channel import (
 )
 from quorate.wire.program_requests import DISKS, DONE
 
-WAIT_S = 10.0
+WAIT_S = 60.0
+_TIMER = 1_000_000
+"""The number of a request that no test uses."""
 
 _SENTINEL = """
 import signal, sys
@@ -139,6 +142,14 @@ class ServiceEnd:
         found = self.until(lambda report: isinstance(report, ControlAnswer) and report.request_id == request_id)
         assert isinstance(found, ControlAnswer)
         return found
+
+    def pass_time(self, seconds: float) -> None:
+        """Wait for a timer of the host. Then the host has run all its earlier timers, however slow the machine is."""
+        self.send(open_misbehaving("WellBehaved", "timer"))
+        self.until(lambda report: isinstance(report, State) and report.resource_id == "timer")
+        self.send(Control(_TIMER, "timer", "wait", seconds))
+        assert not self.answer(_TIMER).problem
+        self.seen[:] = [report for report in self.seen if getattr(report, "resource_id", "") != "timer"]
 
     def close(self) -> None:
         self._socket.close()

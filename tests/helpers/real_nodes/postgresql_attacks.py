@@ -59,11 +59,14 @@ async def wire(node: int, to: int) -> AsyncIterator[bytearray]:
 
 
 @contextlib.asynccontextmanager
-async def false_primary(node: int, tls: ssl.SSLContext | None, answer: bytes) -> AsyncIterator[bytearray]:
+async def false_primary(
+    node: int, tls: ssl.SSLContext | None, answer: bytes, visits: asyncio.Queue[None]
+) -> AsyncIterator[bytearray]:
     """Give each login this answer, and record what the client sends afterwards: a password, or a question."""
     got = bytearray()
 
     async def serve(reader: Reader, writer: Writer) -> None:
+        visits.put_nowait(None)
         if (first := await reader.readexactly(8)) == SSL_REQUEST:
             writer.write(b"S" if tls else b"N")
             if tls:

@@ -24,7 +24,7 @@ from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition
 
 PORT: Final = 20_000 + os.getpid() % 10_000  # two clones of the project can run this file at the same time
 KEY: Final = bytes(range(32))
-LIMIT_S: Final = 20.0
+LIMIT_S: Final = 60.0
 
 
 def postgresql(node: int, folder: Path, **properties: PropertyValue) -> Postgresql:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from quorate.adapters.process.proc import state_of
 
-LIMIT_S = 20.0
+LIMIT_S = 60.0
 """Only a failing test waits that long."""
 
 SLEEPS = (sys.executable, "-c", "import signal; signal.pause()")

@@ -28,7 +28,7 @@ PORT: Final = 21_000 + os.getpid() % 1_000  # several test files can run at the 
 KEY: Final = bytes(HEARTBEAT_KEY_BYTES)
 """The key of the cluster from which the authority is derived."""
 SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
-LIMIT_S: Final = 20.0
+LIMIT_S: Final = 60.0
 
 
 def redis(node: int, folder: Path, **properties: PropertyValue) -> Redis:

@@ -24,7 +24,7 @@ from servers.etcd_pki import client_context
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, argv, find_binary
 from quorate.model.base import replace
 
-READY_S = 30.0
+READY_S = 120.0
 QUIET_PORTS = (15_000, 32_000)
 PR_SET_PDEATHSIG = 1
 
@@ -147,7 +147,7 @@ class EtcdMembers:
         url = f"{self.client_url(name)}/v3/maintenance/status"
         verify = self._context or False
         try:
-            answer = httpx2.post(url, content=b"{}", timeout=0.5, trust_env=False, verify=verify).json()
+            answer = httpx2.post(url, content=b"{}", timeout=10, trust_env=False, verify=verify).json()
         except (httpx2.HTTPError, ValueError):
             return {}
         return {"leader": answer.get("leader", ""), "member_id": answer.get("header", {}).get("member_id", "")}

@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorate.adapters.etcd.program import MemberTls
+from quorate.runtime.tls_socket import without_leak
 
 
 def certificates(directory: Path) -> MemberTls:
@@ -51,7 +52,7 @@ def certificates(directory: Path) -> MemberTls:
 
 def client_context(tls: MemberTls, *, certificate: bool = True) -> ssl.SSLContext:
     """Return the TLS context of a client that trusts the authority. With `certificate`, the client shows its own."""
-    context = ssl.create_default_context(cafile=str(tls.authority))
+    context = without_leak(ssl.create_default_context(cafile=str(tls.authority)))
     if certificate:
         context.load_cert_chain(tls.certificate, tls.key)
     return context

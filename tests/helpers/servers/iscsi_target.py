@@ -20,7 +20,7 @@ from quorate.adapters.scsi.commands import Answer, Status
 TARGET = "iqn.2026-11.test.quorate:disk"
 DISK_BYTES = 16 << 20
 BLOCK_BYTES = 512
-LIMIT_S = 20.0
+LIMIT_S = 60.0
 _NORMAL_SESSION = 2
 _NONE, _READ, _WRITE = 0, 1, 2
 

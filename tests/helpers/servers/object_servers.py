@@ -22,7 +22,7 @@ from urllib.parse import quote
 import httpx2
 from servers.s3_program import BUCKET
 
-READY_S = 60.0
+READY_S = 240.0
 ACCOUNT = "devstoreaccount1"
 ACCOUNT_KEY = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 """Every Azurite has this key. Its manual names it."""

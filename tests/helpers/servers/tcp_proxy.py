@@ -106,13 +106,18 @@ class TcpProxy:
         self.port = self._server.sockets[0].getsockname()[1]
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self._server is None:  # the connection arrived just before the cut
+            writer.transport.abort()
+            return
+        self._open.add(writer)
         task = asyncio.create_task(self._serve(reader, writer))
+        task.add_done_callback(lambda _: writer.transport.abort())  # also if it never reaches the server
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         up_reader, up_writer = await asyncio.open_connection("127.0.0.1", self._target_port)
-        self._open |= {writer, up_writer}
+        self._open.add(up_writer)
         idle = asyncio.Event()
         idle.set()
         answers = asyncio.create_task(self._pump_answers(up_reader, writer, idle))
@@ -125,7 +130,6 @@ class TcpProxy:
             answers.cancel()
             await asyncio.gather(answers, return_exceptions=True)
             self._open -= {writer, up_writer}
-            writer.transport.abort()
             up_writer.transport.abort()
 
     async def _pump_requests(

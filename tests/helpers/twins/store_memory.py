@@ -135,7 +135,8 @@ class MemoryStore:
         released = asyncio.Event()
         self._answers.append(released)
         try:
-            await asyncio.wait_for(released.wait(), timeout_s)
+            async with asyncio.timeout(timeout_s):
+                await released.wait()
         except TimeoutError:
             return False
         return True

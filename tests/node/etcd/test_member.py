@@ -108,7 +108,7 @@ async def test_lost_data_folder_is_reported_and_no_new_database_is_started(
 async def going(keeper: Keeper, capsys: pytest.CaptureFixture[str]) -> str:
     """Run the member task, and return its first message."""
     running = asyncio.create_task(keeper.keeper.run())
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(60):
         while not (messages := logged(capsys)):  # noqa: ASYNC110
             await asyncio.sleep(0.01)  # a new line in the log causes no event
     running.cancel()

@@ -70,7 +70,7 @@ def test_no_user_can_change_the_files_of_a_node_or_its_etcd(tmp_path: Path) -> N
     def run(command: str) -> subprocess.CompletedProcess[str]:
         words = (*QUORATE, *command.split(), *COMMANDS[command])
         environment = {**os.environ, ROOT_ENVIRONMENT: str(root), "QUORATE_ETCD": str(program)}
-        return subprocess.run(words, env=environment, umask=0, check=False, capture_output=True, text=True, timeout=20)
+        return subprocess.run(words, env=environment, umask=0, check=False, capture_output=True, text=True, timeout=60)
 
     assert run("cluster create").returncode == 0
     assert [path for path in (root, *root.rglob("*")) if path.stat().st_mode & 0o022] == []

@@ -20,7 +20,7 @@ from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 def order(folder: Path, *, known: bool) -> StorageOrder:
     return StorageOrder(
-        mode="hold", kind="directory", path=str(folder), cluster="c", node=1, profile="fast", member="",
+        mode="hold", kind="directory", path=str(folder), cluster="c", node=1, profile="wide", member="",
         may_create=False, known=known, argv=(),
     )  # fmt: skip
 
@@ -43,7 +43,7 @@ class Service:
         self.connection = QuorumStorageConnection(file_paths.quorum_socket, self._changed.set)
 
     async def until(self, holds: Callable[[StorageProcessStatus], bool]) -> StorageProcessStatus:
-        async with asyncio.timeout(20.0):
+        async with asyncio.timeout(60):
             while (status := self.connection.storage_status) is None or not holds(status):
                 await self._changed.wait()
                 self._changed.clear()
@@ -87,7 +87,7 @@ async def test_node_that_controls_a_storage_without_the_data_of_the_member_says_
 async def test_new_authorities_restart_the_member_while_the_node_keeps_the_storage(tmp_path: Path) -> None:
     folder, file_paths = await used_storage(tmp_path)
     (folder / "member/a1").mkdir()
-    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"), authorities="old", profile="wide")
+    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"), authorities="old")
     observer = Directory(folder, limit_s=20.0)
     async with running(file_paths, first) as node:
         await node.until(lambda status: status.runs)

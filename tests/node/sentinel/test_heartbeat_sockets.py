@@ -70,7 +70,7 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
     one = Node(1, port, selector)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as copy:
         copy.bind(("127.88.40.9", port))
-        copy.settimeout(5.0)
+        copy.settimeout(60.0)
 
         def asks(session: int) -> None:
             copy.sendto(seal(Frame(beat(2, 1).message, Envelope(session, 0, 1)), KEY), (ADDRESSES[1]["a"], port))
@@ -168,7 +168,7 @@ def test_one_step_reads_a_limited_number_of_datagrams(selector: selectors.BaseSe
     one, two = Node(1, port, selector), Node(2, port, selector)
     for serial in range(1, DATAGRAMS_PER_STEP + 100):
         one.sockets.send(2, "b", beat(1, serial))
-    for key, _ in selector.select(1.0):
+    for key, _ in selector.select(60.0):
         key.data()
     assert 0 < len(two.received) <= DATAGRAMS_PER_STEP
 
@@ -208,12 +208,12 @@ def test_removed_network_carries_no_heartbeats_and_the_other_network_does(
         node.sockets.learn({number: {"b": where["b"]} for number, where in ADDRESSES.items()})
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as squatter:
         squatter.bind((ADDRESSES[2]["a"], port))  # succeeds only if no other socket has this address
-        squatter.settimeout(0.1)
+        squatter.setblocking(False)
         one.sockets.send(2, "a", beat(1, 1))
-        with pytest.raises(TimeoutError):
+        one.sockets.send(2, "b", beat(1, 2))
+        turn_until(selector, lambda: bool(two.received))
+        with pytest.raises(BlockingIOError):
             squatter.recv(2048)
-    one.sockets.send(2, "b", beat(1, 2))
-    turn_until(selector, lambda: bool(two.received))
     assert two.received == [("b", beat(1, 2))]
     assert one.sockets.peers() == {2: ("b",)}
 

@@ -108,6 +108,7 @@ def test_killed_service_is_restarted_and_coordinates_the_cluster_again(running: 
     running.until(lambda: has_ended(former) and running.leads())
     assert running.process("quorate.node.service.service") != former
     assert running.process("etcd") == store
+    running.close()  # it can still lose its lease, so no other test may use it
 
 
 @pytest.mark.conformance("RM-01")
@@ -118,7 +119,7 @@ def test_service_continues_when_the_resource_host_is_killed(running: Node) -> No
     running.until(
         lambda: any("quorate.resource_host" in command for pid, command in running.processes().items() if pid != former)
     )
-    assert running.leads()
+    running.until(running.leads)
     assert running.process("quorate.node.service.service") == service
 
 
@@ -127,6 +128,7 @@ def test_killed_database_member_is_restarted(running: Node) -> None:
     os.kill(former, signal.SIGKILL)
     running.until(lambda: any("etcd" in command for pid, command in running.processes().items() if pid != former))
     running.until(running.leads)
+    running.close()  # it can still lose its lease, so no other test may use it
 
 
 def priorities_of(node: Node) -> list[tuple[int, int]]:
@@ -195,3 +197,4 @@ def test_node_reports_a_missing_link_and_forms_its_cluster_after_the_limit(nodes
     assert "node_waits_for_links" in reported_codes
     log = (node.file_paths.log / "service.log").read_text()
     assert log.index("waits up to") < log.index("continues; missing networks: b") < log.index("first forming")
+    node.close()  # no other test wants a missing link

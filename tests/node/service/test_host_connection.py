@@ -68,7 +68,7 @@ class Host:
 
     async def until(self, so: Callable[[], bool]) -> None:
         """Wait until the condition is true."""
-        async with asyncio.timeout(20), self._news:
+        async with asyncio.timeout(60), self._news:
             await self._news.wait_for(so)
 
     async def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

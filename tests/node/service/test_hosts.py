@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from in_memory.task_context import REPORT
+from loop_clock import pass_time
 
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import HOST_WAIT_S, Membership
@@ -155,7 +156,7 @@ class Node:
         await self.until_adopted()
 
     async def until_adopted(self) -> None:
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             await self.adopted.wait()
 
 
@@ -179,7 +180,7 @@ async def test_restarted_service_adopts_running_resources_without_a_new_start(tm
     """Seen in the lab: a restarted service read the host before the database, and reported its groups as offline."""
     async with restarted(tmp_path, BOTH) as node:
         node.step()
-        await asyncio.sleep(0.05)
+        await pass_time(0.05)
         assert not node.connected.is_set(), "what a host says now could not be placed"
         node.read_store()
         assert node.facts == []
@@ -248,7 +249,7 @@ async def test_resources_that_run_here_are_ended_if_another_node_owns_their_grou
 async def test_resource_that_was_deleted_while_no_service_ran_is_closed(tmp_path: Path) -> None:
     async with restarted(tmp_path, {**BOTH, "deleted": "online"}) as node:
         await node.adopt()
-        async with asyncio.timeout(20), node.news:
+        async with asyncio.timeout(60), node.news:
             await node.news.wait_for(lambda: bool(node.heard))
         assert node.heard[0] == channel.Close("deleted", deleted=True)
         assert not [told for told in node.heard[1:] if not isinstance(told, channel.Open)]
@@ -264,7 +265,7 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
             written = [Change(key, encode(value) if value is not None else None, revision) for key, value in changes]
             node.loop.watched(Position(1, revision), written)
             node.fleet.notices.changed(key for key, _ in changes)
-            async with asyncio.timeout(20), node.news:
+            async with asyncio.timeout(60), node.news:
                 await node.news.wait_for(lambda: len(node.heard) > before)
             return [told for told in node.heard[before:] if isinstance(told, channel.Open | channel.Close)]
 
@@ -309,7 +310,7 @@ async def test_other_nodes_delete_a_resource_only_if_it_requires_all_nodes(
 
 
 async def until(holds: Callable[[], bool]) -> None:
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         while not holds():  # noqa: ASYNC110 - the condition has no event
             await asyncio.sleep(0.01)
 
@@ -413,7 +414,7 @@ async def test_delayed_offline_report_is_dropped_if_the_host_reports_again(tmp_p
         await until(lambda: not node.loop.runs["g"].resources["server"].known)
         await until(lambda: node.loop.runs["g"].resources["server"].known)
         saved.set()
-        await asyncio.sleep(0.05)
+        await pass_time(0.05)
         assert node.loop.runs["g"].resources["server"].state == "online", "as the inventory says"
         assert not any(told.stopped for told in node.facts)
 

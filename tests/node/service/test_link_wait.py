@@ -55,14 +55,17 @@ def test_an_address_for_clients_does_not_make_a_machine_known_to_the_other_nodes
     assert lost_addresses(addresses, ("client",), None) == ()
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_node_does_not_wait_if_all_links_are_up_or_their_state_is_unknown(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     for start in (Start(30.0, BOTH), Start(30.0, None), Start(0.0, frozenset())):
-        await asyncio.wait_for(start.wait.run(), 1.0)
+        async with asyncio.timeout(1.0):
+            await start.wait.run()
         assert (start.ready, logged(capsys), start.wait.problem) == (True, [], None)
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_node_waits_until_the_last_link_is_up_and_names_the_missing_one(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -73,15 +76,18 @@ async def test_node_waits_until_the_last_link_is_up_and_names_the_missing_one(
     assert start.wait.problem is not None
     assert "networks that it cannot use: b" in start.wait.problem.what
     start.there = BOTH
-    await asyncio.wait_for(task, 5.0)
+    async with asyncio.timeout(60):
+        await task
     assert start.ready
     assert start.wait.problem is None
     assert logged(capsys)[-1] == "all networks can be used"
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_node_waits_for_links_no_longer_than_the_limit(capsys: pytest.CaptureFixture[str]) -> None:
     start = Start(0.05, frozenset())
-    await asyncio.wait_for(start.wait.run(), 5.0)
+    async with asyncio.timeout(60):
+        await start.wait.run()
     assert start.ready
     assert logged(capsys)[-1] == "this node continues; missing networks: a, b"
     assert start.wait.problem is None

@@ -21,13 +21,14 @@ from quorate.node.service.service import Service
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.wire.sentinel_channel import QUORUM_STORAGE
 
-LIMIT_S = 30.0
+LIMIT_S = 60.0
 
 
 def create_service(root: Path) -> Service:
     """Return the service of the first node of a new cluster."""
     networks = {"a": "10.77.1.1/24"}
-    options = SetupOptions(name="alpha", node_name="node1", networks=networks, check_addresses=False)
+    ports = {"client": 1, "peer": 2}  # at the usual ports, the database of another test could answer
+    options = SetupOptions(name="alpha", node_name="node1", networks=networks, ports=ports, check_addresses=False)
     create_cluster(FilePaths(root), options)
     return Service(FilePaths(root))
 

@@ -78,7 +78,7 @@ async def test_stopping_state_is_written_again_until_the_node_can_read_it(
     node.client.inject(*faults)
     following = asyncio.create_task(node.follow())
     await asyncio.sleep(0)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         await node.shutdown._record_stopping()
     assert node.context.view.node_intent(1).stopping
     following.cancel()
@@ -90,7 +90,7 @@ async def test_paused_node_stays_paused_when_it_is_stopped(node: Node) -> None:
     following = asyncio.create_task(node.follow())
     await asyncio.sleep(0)
     await node.context.store.commit([], [Put(f"{keys.INTENT_NODE}1", paused)])
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         await node.shutdown._record_stopping()
     intent = node.context.view.node_intent(1)
     assert (intent.paused, intent.stopping) == (True, True)
@@ -114,7 +114,7 @@ async def test_cluster_stop_waits_for_a_slow_node_while_its_heartbeats_arrive(
     node.member(2)
     node.know(f"{keys.INTENT_NODE}2", NodeIntent(stopping=True))
     hear(node, 2)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(60):
         for last_word in ("left", "silent"):
             node.member(2)
             hear(node, 2)

@@ -33,7 +33,7 @@ async def first_log_line(node: SmallNode, capsys: pytest.CaptureFixture[str]) ->
     """Run the replication of the node until it logs something."""
     reading = asyncio.create_task(Replication(node.context, node.decisions, ()).run())
     try:
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(60):
             while not (log_line := capsys.readouterr().err):  # noqa: ASYNC110
                 await asyncio.sleep(0.01)  # a new line in the log causes no event
     finally:

@@ -27,7 +27,7 @@ def file_paths(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FilePaths:
 
 
 def run(file_paths: FilePaths) -> tuple[int, str]:
-    done = subprocess.run((*RUN, str(file_paths.root)), check=False, capture_output=True, text=True, timeout=60)
+    done = subprocess.run((*RUN, str(file_paths.root)), check=False, capture_output=True, text=True, timeout=240)
     return done.returncode, done.stderr
 
 
@@ -68,7 +68,7 @@ def test_start_names_a_damaged_key_or_certificate_file(file_paths: FilePaths, na
 def test_start_is_refused_without_perl(file_paths: FilePaths) -> None:
     hide = ("unshare", "--mount", "sh", "-c", 'mount --bind /dev/null /usr/bin/perl && exec "$@"', "sh")
     words = (*hide, *RUN, str(file_paths.root))
-    done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=240)
     assert (done.returncode, "perl_missing" in done.stderr) == (2, True), done.stderr
 
 
@@ -106,7 +106,7 @@ def test_start_loads_no_python_module_from_the_working_folder(file_paths: FilePa
     (working / "tomllib.py").write_text("raise SystemExit('somebody else was here')")
     file_paths.sentinel_lock.mkdir(parents=True)  # so the sentinel exits before it does anything
     words = (Path(sys.executable).with_name("quorate"), "node", "run", "--root", str(file_paths.root))
-    done = subprocess.run(words, cwd=working, check=False, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(words, cwd=working, check=False, capture_output=True, text=True, timeout=240)
     assert "sentinel: the node was not started: IsADirectoryError" in done.stderr
 
 

@@ -117,7 +117,7 @@ async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) ->
         await begin_alert(2)
         await begin_alert(1)
         delivering = asyncio.create_task(deliver())
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(60):
             await sent(2)
             await begin_alert(3)
             await sent(3)

@@ -337,7 +337,7 @@ async def test_hanging_disk_blocks_no_caller_and_uses_only_one_thread() -> None:
             await disk.run(ends.wait)
     assert [thread.name for thread in threading.enumerate()].count("the disk") == 1
     ends.set()
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(60):
         while True:
             try:
                 assert await disk.run(lambda: 7) == 7
@@ -345,7 +345,7 @@ async def test_hanging_disk_blocks_no_caller_and_uses_only_one_thread() -> None:
             except DiskNotResponding:
                 await asyncio.sleep(0)
     with pytest.raises(OSError, match="full"):
-        await disk.run(_full)
+        await DiskWork("the disk", 60.0).run(_full)
 
 
 def _full() -> None:

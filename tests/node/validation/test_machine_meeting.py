@@ -54,7 +54,8 @@ async def test_stranger_is_sent_away_after_its_first_bytes_and_cannot_fill_the_m
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     reader, writer = await asyncio.open_connection(*endpoint, ssl=context)
     writer.write(b"a line without an end " * 10)
-    assert await asyncio.wait_for(reader.read(), 10) == b""
+    async with asyncio.timeout(60):
+        assert await reader.read() == b""
     writer.close()
     await writer.wait_closed()
     waiting.cancel()

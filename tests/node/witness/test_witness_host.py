@@ -43,7 +43,7 @@ from quorate.node.witness.status import leave_cluster, witness_states
 from quorate.node.witness.witness_host import WitnessedCluster
 
 HERE = "127.0.0.1"
-LIMIT_S = 10.0
+LIMIT_S = 60.0
 
 
 def joined(root: Path) -> WitnessFolder:
@@ -340,5 +340,6 @@ async def test_a_cluster_that_was_left_ends_its_member_in_its_own_time(tmp_path:
         witness_host._update_tasks(FilePaths(tmp_path), "", running)
         await asyncio.sleep(0)
     may_end.set()
-    await asyncio.wait(running.values(), timeout=LIMIT_S)
+    async with asyncio.timeout(LIMIT_S):
+        await asyncio.wait(running.values())
     assert ended.is_set()

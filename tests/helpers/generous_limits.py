@@ -1,0 +1,35 @@
+"""Make those time limits of clients and listeners generous that no test is about.
+
+Blocking clients measure real time, so `loop_clock` cannot help them. A test of such a limit sets the limit itself.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+GENEROUS_S: Final = 120.0
+LIMITS: Final = (
+    "api.app.ASK_LIMIT_S",
+    "api.handlers.can_run_handlers.FIRST_ANSWER_LIMIT_S",
+    "api.handlers.can_run_handlers.OTHERS_LIMIT_S",
+    "api.listeners.identity.STRANGER_LIMIT_S",
+    "api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S",
+    "cli.commands.resource.NODES_LIMIT_S",
+    "client.connection.FIRST_ANSWER_LIMIT_S",
+    "client.first_request.CONNECT_LIMIT_S",
+    "client.joining.CONNECT_LIMIT_S",
+    "client.links.CONNECT_LIMIT_S",
+    "start.ANSWER_LIMIT_S",
+)
+FOLDERS: Final = tuple(Path(__file__).parents[1] / name for name in ("api", "cli", "client", "node", "web"))
+"""The tests that talk to an API in their own process. Tests on real nodes need the real limits."""
+
+
+@pytest.fixture(autouse=True)
+def generous_limits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if any(folder in request.path.parents for folder in FOLDERS):
+        for limit in LIMITS:
+            monkeypatch.setattr(f"quorate.{limit}", GENEROUS_S)
