@@ -15,7 +15,7 @@ LIMITS: Final = (
     "api.app.ASK_LIMIT_S",
     "api.handlers.can_run_handlers.FIRST_ANSWER_LIMIT_S",
     "api.handlers.can_run_handlers.OTHERS_LIMIT_S",
-    "api.listeners.identity.STRANGER_LIMIT_S",
+    "api.listeners.identity.UNIDENTIFIED_LIMIT_S",
     "api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S",
     "cli.commands.resource.NODES_LIMIT_S",
     "client.connection.FIRST_ANSWER_LIMIT_S",
