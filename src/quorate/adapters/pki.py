@@ -26,7 +26,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorate.certificates import read_certificate
-from quorate.files.paths import flush_folder
+from quorate.files.paths import flush_folder, make_folder
 from quorate.model.base import LocalValue
 from quorate.model.shared_keys import certificates
 
@@ -201,7 +201,7 @@ def write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
 
     All files are on disk when the function returns. Only the owner of the files can read the private keys.
     """
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    make_folder(folder, 0o700)
     for name, content in contents.items():
         mode = 0o600 if name.endswith(".key") else 0o644
         descriptor = os.open(folder / name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)

@@ -21,6 +21,7 @@ import pwd
 import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
 
 MAX_LINKS: Final = 40
@@ -122,6 +123,24 @@ def flush_folder(path: str | os.PathLike[str] = ".", *, folder: int | None = Non
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def flush_shared_folder(path: Path) -> None:
+    """Write the names in a folder to the storage, if its file system can do this. Some network file systems cannot."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        with contextlib.suppress(OSError):
+            os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def make_folder(path: Path, mode: int = 0o755) -> None:
+    """Make a missing folder and the folders above it, so that they survive a power loss. Raises OSError."""
+    if not path.is_dir():
+        make_folder(path.parent)
+        path.mkdir(mode, exist_ok=True)
+        flush_folder(path.parent)
 
 
 def read_start(path: str, limit_bytes: int) -> bytes:

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.control_groups import control_group_folder, kill_processes_in
-from quorate.files.paths import locate_file, write_file
+from quorate.files.paths import locate_file, make_folder, write_file
 
 PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
@@ -92,7 +92,7 @@ def _settings_files() -> list[Path]:
 def _write(path: Path, text: str) -> bool:
     if path.exists() and path.read_text() == text:
         return False
-    path.parent.mkdir(parents=True, exist_ok=True)
+    make_folder(path.parent)
     folder = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
         write_file(folder, path.name, text.encode(), 0o644)  # a file that a power loss empties would not stop the unit

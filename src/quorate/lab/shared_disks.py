@@ -11,7 +11,6 @@ import os
 import subprocess
 import threading
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Final
 
 from quorate.adapters import file_systems

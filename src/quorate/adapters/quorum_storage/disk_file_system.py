@@ -15,6 +15,7 @@ from typing import Final
 
 from quorate.adapters import file_systems
 from quorate.adapters.disk_ids import read_tag
+from quorate.files.paths import flush_folder
 from quorate.model.problems import Problem, error
 
 PROGRESS_FILE: Final = "quorate-progress"
@@ -74,6 +75,7 @@ class DiskFileSystem:
 
     def write_progress(self, block: bytes) -> None:
         """Replace the record of the member's progress, and flush it to the device. Raises OSError."""
+        is_first = not (self._root() / PROGRESS_FILE).exists()
         (self._root() / "member").mkdir(mode=0o700, exist_ok=True)
         descriptor = os.open(self._root() / PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -81,6 +83,8 @@ class DiskFileSystem:
             os.fdatasync(descriptor)
         finally:
             os.close(descriptor)
+        if is_first:
+            flush_folder(self._root())
 
     def _root(self) -> Path:
         if not self.descriptors:

@@ -12,7 +12,6 @@ generations except the last few are removed.
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 import secrets
@@ -21,7 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.worker import Worker
-from quorate.files.paths import locate_file, open_regular, read_start
+from quorate.files.paths import flush_shared_folder, locate_file, open_regular, read_start
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES, LightRecord
@@ -107,7 +106,7 @@ class Share:
             return False
         if not self._path.is_dir():
             self._path.mkdir(exist_ok=True)
-            _flush_folder(self._share)
+            flush_shared_folder(self._share)
         made = self._path / f".new-{secrets.token_hex(8)}"
         made.mkdir()
         try:
@@ -120,7 +119,7 @@ class Share:
                 raise
         finally:
             shutil.rmtree(made, ignore_errors=True)
-        _flush_folder(self._path)
+        flush_shared_folder(self._path)
         for generation in self._generations()[:-KEPT_GENERATIONS]:
             shutil.rmtree(self._folder(generation), ignore_errors=True)
         return True
@@ -137,14 +136,4 @@ def _write_through(path: Path, content: bytes) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
-    _flush_folder(path.parent)
-
-
-def _flush_folder(folder: Path) -> None:
-    """Flush a folder to the storage, if its file system supports this."""
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        with contextlib.suppress(OSError):
-            os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
+    flush_shared_folder(path.parent)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from quorate.files.paths import flush_folder
+from quorate.files.paths import flush_folder, make_folder
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused, error
@@ -46,7 +46,7 @@ class Replica(Value, frozen=True, kw_only=True):
 
 def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     """Replace the content of a file. After a crash, the file has either the old or the new content, never a mixture."""
-    path.parent.mkdir(0o755, parents=True, exist_ok=True)
+    make_folder(path.parent)
     temporary = path.with_name(path.name + ".new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     try:

@@ -12,6 +12,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
+from quorate.files.paths import flush_folder
 from quorate.files.unit_permissions import block_units
 from quorate.node.config.paths import FilePaths
 
@@ -31,15 +32,20 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     state = file_paths.state
     target = _free_path(state.parent, f"{state.name}.{ARCHIVE_PREFIX}{suffix}")
     try:
-        return state.rename(target)
+        state.rename(target)
     except OSError:
         if not state.is_mount():
             raise
+    else:
+        flush_folder(state.parent)  # otherwise, the machine would be a node again after a power loss
+        return target
     inside = _free_path(state, ARCHIVE_PREFIX + suffix)
     inside.mkdir(mode=0o700)
     entries = [entry for entry in state.iterdir() if not entry.name.startswith(ARCHIVE_PREFIX)]
     for entry in sorted(entries, key=lambda entry: entry != file_paths.identity):
         entry.rename(inside / entry.name)
+    flush_folder(inside)
+    flush_folder(state)
     return inside
 
 

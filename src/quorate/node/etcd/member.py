@@ -22,6 +22,7 @@ from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, fi
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.timings import Timings
 from quorate.core.quorum.votes import MAX_VOTERS
+from quorate.files.paths import flush_folder
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import NodeSpec
@@ -242,6 +243,7 @@ class LocalMember:
                 await self._record(known, replace(spec, vote_pending=True))
                 return ""
             await in_thread(self._never_voted.unlink, missing_ok=True)
+            await in_thread(flush_folder, self._never_voted.parent)  # with this file, a voter's data would be deleted
             await self._etcd_client.promote_member(mine.id)
             log.info("database member", detail="the database member has all data now, and votes")
             return ""

@@ -32,6 +32,7 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.kernel.routes import Routes
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
+from quorate.files.paths import flush_folder
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
@@ -115,6 +116,7 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
                     file_paths.read_position,
                 ):
                     note_file.unlink(missing_ok=True)  # void now: this disk has the data of the cluster
+                    await in_thread(flush_folder, note_file.parent)
                 return revision
     finally:
         shutil.rmtree(folder, ignore_errors=True)

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.pki import write_files
-from quorate.files.paths import flush_folder
+from quorate.files.paths import flush_folder, make_folder
 from quorate.model.base import LocalValue, encode
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.node.config import settings as node_settings
@@ -156,6 +156,7 @@ def found(file_paths: FilePaths, installation: NodeInstallation) -> None:
         _stage(staging, installation)
         with _settings_written(file_paths, installation.ports):
             (staging / MOVING).touch()
+            flush_folder(staging)
             for name in FILES_BEFORE_IDENTITY:
                 (staging / name).rename(file_paths.state / name)
             flush_folder(file_paths.state)
@@ -207,7 +208,8 @@ def _undo(file_paths: FilePaths) -> None:
 
 
 def _stage(staging: Path, installation: NodeInstallation) -> None:
-    staging.mkdir(mode=0o700, parents=True)
+    make_folder(staging.parent)
+    staging.mkdir(mode=0o700)
     write_files(staging / "pki", installation.pki)
     files = {"replica.json": encode(installation.replica), "identity.json": encode(installation.identity)}
     write_files(staging, files)

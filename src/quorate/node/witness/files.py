@@ -10,6 +10,7 @@ import contextlib
 from datetime import UTC, datetime
 from pathlib import Path
 
+from quorate.files.paths import flush_folder
 from quorate.model.base import Damaged, LocalValue, decode, encode
 from quorate.model.problems import Refused, error, quoted, similar_name
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessRecord
@@ -140,4 +141,6 @@ def archive_folder(folder: WitnessFolder) -> Path:
         number += 1
     folder.record_path.rename(folder.record_path.with_suffix(".left"))  # first: only a folder with a record counts
     folder.path.rename(kept)
+    flush_folder(kept)
+    flush_folder(kept.parent)
     return kept

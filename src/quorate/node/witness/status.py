@@ -11,6 +11,7 @@ from quorate.model.problems import Refused, error
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessFolder, archive_folder, find_folder, witness_folders
+from quorate.runtime.threads import in_thread
 
 
 class WitnessedState(Value, frozen=True, kw_only=True):
@@ -73,7 +74,7 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
     if len(state.nodes) - len(silent) < majority_of(len(state.nodes)) and not force:
         nodes = ", ".join(silent) or "any node"
         raise Refused([error("witness_vote_unknown", where="cluster", override="--force", cluster=name, nodes=nodes)])
-    return LeftCluster(cluster_name=name, kept=str(archive_folder(folder)))
+    return LeftCluster(cluster_name=name, kept=str(await in_thread(archive_folder, folder)))
 
 
 async def _nodes_that_list_member(folder: WitnessFolder) -> dict[str, bool]:

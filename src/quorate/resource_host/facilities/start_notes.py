@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.files.paths import write_file
+from quorate.files.paths import make_folder, write_file
 from quorate.files.start_notes import SUFFIX, noted_resources
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.wire.host_channel import Open
@@ -43,7 +43,7 @@ class StartNotes:
 
     def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
         """Note that this host starts a resource. This waits for the disk. Raises OSError."""
-        self._folder.mkdir(mode=0o700, exist_ok=True)
+        make_folder(self._folder, 0o700)
         note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         self._mark(spec.resource_id).touch()
         folder = os.open(self._folder, os.O_RDONLY | os.O_CLOEXEC)

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final, Protocol
 
-from quorate.files.paths import write_file
+from quorate.files.paths import make_folder, write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
@@ -199,7 +199,7 @@ class HostedReplica:
         await asyncio.shield(start_task(change(), f"note of replica {self._resource_id}", raises=OSError))
 
     def _write(self, remembered: Remembered) -> None:
-        self._file.parent.mkdir(parents=True, exist_ok=True)
+        make_folder(self._file.parent)
         folder = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             write_file(folder, self._file.name, encode(remembered))

@@ -6,9 +6,13 @@ alone, and they would replace their newer data by its data.
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
+
+MARK: Final = f'cd "$1" && touch {STANDBY_MARK} && sync .'
 
 
 def older_copy(server: Server) -> CannotComeOnlineHere:
@@ -31,5 +35,5 @@ async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ..
     if state.position.order < reached:
         await server.kill()
         if not standby:  # the recovery has written entries where the real log has others
-            await server.run("/usr/bin/touch", f"{server.settings.data_folder}/{STANDBY_MARK}")
+            await server.run("/bin/sh", "-c", MARK, "sh", server.settings.data_folder)
         raise older_copy(server)

@@ -46,7 +46,9 @@ case $(sed -n 5p postmaster.pid 2>/dev/null)/ in "$own"/*) rm postmaster.pid; es
 rm -f "$own"/{SOCKET_FOLDER}/.s.PGSQL.*.lock # it has a process id, too
 if [ "$standby" ]; then touch standby.signal {STANDBY_MARK}; fi
 # Settings of ALTER SYSTEM replace those of the configuration files, also a former primary.
-sed -E -i "$decided" postgresql.auto.conf
+auto=postgresql.auto.conf # sed does not sync, so a power loss could leave an empty file
+sed -E "$decided" $auto | cmp -s - $auto ||
+  {{ cp -p $auto $auto.tmp && sed -E -i "$decided" $auto.tmp && sync $auto.tmp && mv $auto.tmp $auto; }}
 # Left by a promotion that did not happen: the server would look for these generations.
 for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break; rm "pg_wal/$file"; done
 "$@" </dev/null 2>&1 | sed -uE "$filter" &"""

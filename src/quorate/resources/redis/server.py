@@ -33,7 +33,9 @@ FOREIGN_STATE: Final = "script with write flag"
 """Redis has these words in its error if a client has replaced the cluster's function with one that may write."""
 IDENTITY: Final = "appendonlydir/quorate.identity"
 """The file with the identity of the data, in case the function is lost. It is moved and deleted with the data."""
-NOTE_IDENTITY: Final = f'cd "$1" && echo "$2" >{IDENTITY}.new && mv {IDENTITY}.new {IDENTITY}'
+NOTE_IDENTITY: Final = f"""cd "$1" && echo "$2" >{IDENTITY}.new && sync {IDENTITY}.new &&
+mv {IDENTITY}.new {IDENTITY} && sync appendonlydir"""
+NOTE_SECURED: Final = f'cd "$1" && touch {SECURED} && sync .'
 
 HAS_DATA: Final = 'test -e "$1/appendonlydir"'
 HAS_SNAPSHOT: Final = 'test -e "$1/dump.rdb"'
@@ -44,7 +46,7 @@ PREPARE: Final = f"""redis-cli --tls --version >/dev/null; [ $? != 1 ] || exit {
 mkdir -p -m 700 "$1" && cd "$1" || exit
 if [ ! -e appendonlydir ]; then
   if [ -n "$(ls -A -I {SECURED})" ]; then exit {FOREIGN_FILES}; fi
-  touch {SECURED} || exit
+  touch {SECURED} && sync . || exit
 fi
 [ -e {SECURED} ] || exit {NOT_SECURED}"""
 START: Final = """cd "$1" || exit
@@ -221,7 +223,7 @@ class Server:
             await self.follow(None)
         await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION))
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        end = await self._call(("/bin/sh", "-c", f'cd "$1" && touch {SECURED}', "sh", self.settings.data_folder))
+        end = await self._call(("/bin/sh", "-c", NOTE_SECURED, "sh", self.settings.data_folder))
         if end.exit_code != 0:
             raise NoAnswer(end.text)
         self.is_secured = True

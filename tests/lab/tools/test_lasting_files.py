@@ -1,0 +1,90 @@
+"""Files that Quorate has written survive a power loss directly afterwards.
+
+No other program runs on the machine. So no `fsync` of etcd or of a database hides one that is missing.
+"""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from collections.abc import Iterator
+
+import pytest
+from real_nodes.made_labs import sync_disk
+
+from quorate.lab import backends
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.plan import FOLDER_ENVIRONMENT
+from quorate.resources.postgresql import older_copy
+from quorate.resources.postgresql import server as postgresql
+from quorate.resources.redis import server as redis
+
+pytestmark = pytest.mark.root
+
+
+def python(module: str, call: str) -> str:
+    start = "from pathlib import Path; from quorate.node.config.paths import FilePaths; root = FilePaths(Path.cwd())"
+    return shlex.join((sys.executable, "-c", f"{start}; import quorate.{module} as module; module.{call}"))
+
+
+def script(text: str, *words: str) -> str:
+    return shlex.join(("sh", "-c", text, "sh", *words))
+
+
+AUTO = "postgresql.auto.conf"
+START = script(postgresql.START, ".", "/nowhere", "", "", "/^fsync/d", "true")
+CASES = {
+    # what is on the disk before; the change; what must be true after the power loss
+    "file of a node": ("", python("node.config.identity", "write_file(Path('a/b'), b'new')"), "grep new a/b"),
+    "identity of an evicted node": (
+        "mkdir -p var/lib/quorate",
+        python("node.config.retired_state", "archive_state(root, 'node-2')"),
+        "test ! -e var/lib/quorate",
+    ),
+    "record of a witness host that has left": (
+        "mkdir cluster; touch cluster/witness.json",
+        python("node.witness.files", "archive_folder(module.WitnessFolder(Path('cluster')))"),
+        "test ! -e cluster",
+    ),
+    "settings of ALTER SYSTEM": (f"mkdir pg_wal; echo own >{AUTO}", f"{START}; sync .", f"grep own {AUTO}"),
+    "settings of ALTER SYSTEM beside a forbidden one": (
+        f"mkdir pg_wal; printf 'own\\nfsync\\n' >{AUTO}",
+        f"{START}; sync .",
+        f'test "$(cat {AUTO})" = own',
+    ),
+    "mark of an older PostgreSQL copy": ("", script(older_copy.MARK, "."), f"test -e {postgresql.STANDBY_MARK}"),
+    "identity of Redis data": (
+        "mkdir appendonlydir",
+        script(redis.NOTE_IDENTITY, ".", "a"),
+        f"grep a {redis.IDENTITY}",
+    ),
+    "mark of a secured Redis": ("", script(redis.NOTE_SECURED, "."), f"test -e {redis.SECURED}"),
+}
+
+
+@pytest.fixture(scope="module")
+def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    folder = tmp_path_factory.mktemp("lab") / "lab"
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv(FOLDER_ENVIRONMENT, str(folder))
+        try:
+            yield Lab.make("lasting", 1, "default", namespaces=True)
+        finally:
+            clear(folder)
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_change_of_a_file_survives_a_power_loss(lab: Lab, case: str) -> None:
+    def run(command: str) -> None:
+        folder = shlex.quote(f"/var/lib/quorate/{case}")
+        words = ("sh", "-ec", f"mkdir -p {folder}; cd {folder}; {command}")
+        done = backends.run(lab.backend, lab.machine(1), words, limit_s=60.0, capture=True)
+        assert done.returncode == 0, done.stderr
+
+    before, change, afterwards = CASES[case]
+    run(before)
+    sync_disk(lab, 1)
+    run(change)
+    lab.power_off(1)
+    lab.power_on(1, None)
+    run(afterwards)
