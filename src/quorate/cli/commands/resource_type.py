@@ -82,7 +82,7 @@ def show_type(session: Session, name: str) -> None:
     callback=not_empty,
     help="For a replicated type: how a client reads all numbers.",
 )
-@click.option("--rounds", type=click.IntRange(1), default=8, show_default=True, help="How often the replicas fail.")
+@click.option("--rounds", type=click.IntRange(1), default=9, show_default=True, help="How often the replicas fail.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Another seed chooses other nodes.")
 @local
 def check_type(

@@ -161,6 +161,7 @@ class ReplicaTrial:
             "a replica loses power": self._loss_of_replica,
             "two nodes lose power, and return in any order": self._loss_of_two,
             "the next primary loses power while the former one returns": self._loss_during_return,
+            "all nodes lose power at once": self._loss_of_all,
         }
 
     def wait_for_replicas(self) -> None:
@@ -252,6 +253,16 @@ class ReplicaTrial:
         time.sleep(self._choose.uniform(0.0, RETURN_S))
         self._lab.power_off(present)
         self._lab.power_on(present, PROGRAM)
+        yield
+
+    @contextlib.contextmanager
+    def _loss_of_all(self) -> Iterator[None]:
+        """Only data that the replicas have synced to their disks survive this."""
+        nodes = self._others("")
+        for name in nodes:
+            self._lab.power_off(name)
+        for name in nodes:
+            self._lab.power_on(name, PROGRAM)
         yield
 
     def _is_up(self, node: str) -> bool:

@@ -1,0 +1,67 @@
+"""No acknowledged write is lost when one node or all nodes lose power under load (promise 2).
+
+The disks of the nodes drop what was not synced. The record of the client is on this computer, and loses nothing.
+"""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+from promises import FINDINGS, check_nothing_lost
+from real_nodes import store_prober
+from real_nodes.made_labs import namespaced, sync_disk
+from real_nodes.under_watch import until
+
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+from quorate.lab.scenario import PROGRAM
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+
+LIMIT_S = 60.0
+WRITES = 100
+
+
+def lose_power_during_writes(lab: Lab, *nodes: int) -> Path:
+    """Switch nodes off while a client on the last of them writes, and on again. Return the record of the client."""
+    record = lab.folder / f"lost-{'-'.join(map(str, nodes))}"
+    words = (sys.executable, store_prober.__file__, str(record), str(10 * LIMIT_S))
+    backends.start(lab.backend, lab.machine(nodes[-1]), words, record.with_suffix(".log"))
+    until("the client writes", lambda: record.exists() and record.read_text().count("\n") > WRITES, LIMIT_S)
+    for node in nodes:
+        lab.power_off(node)
+    for node in nodes:
+        lab.power_on(node, PROGRAM)
+    return record
+
+
+def missing(lab: Lab, record: Path) -> list[str]:
+    """Return the acknowledged writes that the database lacks, as soon as it answers."""
+    words, found = (sys.executable, store_prober.__file__, str(record), "missing"), list[str]()
+
+    def is_answered() -> bool:
+        done = backends.run(lab.backend, lab.machine(1), words, limit_s=LIMIT_S, capture=True)
+        found[:] = done.stdout.split()
+        return done.returncode == 0
+
+    until("the database answers", is_answered, LIMIT_S)
+    return found
+
+
+def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes() -> None:
+    with namespaced("d-power") as scenario:
+        for nodes in ((1, 2, 3), (1,), (2,), (3,)):
+            check_nothing_lost(missing(scenario.lab, lose_power_during_writes(scenario.lab, *nodes)))
+            until("all nodes vote", lambda: scenario.all_vote(3), LIMIT_S)
+
+
+def test_checker_notices_a_database_that_does_not_sync(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ETCD_UNSAFE_NO_FSYNC", "true")
+    monkeypatch.delenv(FINDINGS, raising=False)  # this loss is on purpose
+    with namespaced("d-no-fsync", 1) as scenario:
+        sync_disk(scenario.lab, 1)  # otherwise, the whole database would be lost, and could not be asked
+        lost = missing(scenario.lab, lose_power_during_writes(scenario.lab, 1))
+    with pytest.raises(AssertionError, match="acknowledged changes were lost"):
+        check_nothing_lost(lost)
