@@ -190,19 +190,17 @@ def prefer_own_programs() -> None:
     os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', '')}"
 
 
-def group_processes(lab: Lab, machine: Machine) -> list[int]:
-    """Return the process ids of the group's web server on a machine.
-
-    The process that starts the web server is left out, and also zombies.
-    """
-    return [pid for pid in lab.backend.processes(machine) if _is_web_server(_command_line(pid))]
-
-
-def _is_web_server(command_line: bytes) -> bool:
+def is_web_server(command_line: bytes) -> bool:
+    """Return True for the web server of a lab, but not for the process that starts it."""
     if PROCESS not in command_line:
         return False
     words = command_line.split(b"\0")
     return b"-S" in words and any(word.endswith(PROCESS) for word in words)
+
+
+def group_processes(lab: Lab, machine: Machine, is_of_group: Callable[[bytes], bool] = is_web_server) -> list[int]:
+    """Return the ids of the processes on a machine whose command line is that of a group. Zombies are left out."""
+    return [pid for pid in lab.backend.processes(machine) if is_of_group(_command_line(pid))]
 
 
 def _command_line(pid: int) -> bytes:

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import Machine
-from quorate.lab.scenario import group_processes
+from quorate.lab.scenario import group_processes, is_web_server
 from quorate.runtime.clock import boot_time_s
 
 
@@ -38,9 +38,10 @@ def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
 class ProcessWatch:
     """Reads the process lists of all machines again and again, and notes when a group is active on two nodes."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, is_of_group: Callable[[bytes], bool] = is_web_server, pause_s: float = 0.01) -> None:
         self.active_on_two_nodes: list[str] = []
-        self._lab = lab
+        self.has_seen_group = False
+        self._lab, self._is_of_group, self._pause_s = lab, is_of_group, pause_s
         self._thawing: set[int] = set()
 
     def running(self) -> contextlib.AbstractContextManager[None]:
@@ -48,15 +49,16 @@ class ProcessWatch:
         return in_background(self._run)
 
     def _run(self, over: threading.Event) -> None:
-        while not over.wait(0.01):
+        while not over.wait(self._pause_s):
             active = [machine for machine in self._lab.plan.node_machines if self._is_active(machine)]
+            self.has_seen_group |= bool(active)
             # The process lists are read one after the other. So the group is active on two machines at once only if it
             # is still active on the first machine after the others were read.
             if len(active) > 1 and self._is_active(active[0]):
                 self.active_on_two_nodes.append(f"{' and '.join(m.name for m in active)} at {boot_time_s():.3f} s")
 
     def _is_active(self, machine: Machine) -> bool:
-        found = set(group_processes(self._lab, machine))
+        found = set(group_processes(self._lab, machine, self._is_of_group))
         if self._lab.backend.is_frozen(machine):
             self._thawing |= found
         return bool(found - self._thawing)

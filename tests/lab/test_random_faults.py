@@ -1,0 +1,320 @@
+"""Random faults on real nodes with four kinds of groups, while clients use all of them.
+
+Each round causes up to three faults that overlap, and then repairs everything. The checkers run outside the nodes: no
+group has two owners, no acknowledged row is lost, and every group serves its clients again. One seed gives the same
+faults and pauses, but the nodes can react with another timing. To repeat a run:
+
+    QUORATE_TEST_SEED=7 QUORATE_TEST_FAULT_SECONDS=60 .venv/bin/python -m pytest -s tests/lab/test_random_faults.py
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import random
+import shlex
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+import pytest
+from promises import check_nothing_lost, check_one_owner
+from real_nodes.made_labs import node_states, quorate_output, sync_disk, voters_up, with_systemd
+from real_nodes.process_watch import ProcessWatch
+from real_nodes.under_watch import until
+
+from quorate.lab import backends, outages
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
+from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
+from quorate.lab.probes.probing import probing
+from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
+from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.type_check.replicas import ReplicaTrial
+from quorate.resources.postgresql.server import PROGRAMS
+from quorate.runtime.clock import boot_time_s
+
+SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))
+SECONDS = float(os.environ.get("QUORATE_TEST_FAULT_SECONDS", "600"))
+LIMIT_S = 120.0
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(SECONDS + 5 * LIMIT_S)]
+
+NODES = ("node1", "node2", "node3")
+ROLES = ("sentinel", "service", "etcd", "host")
+PAUSES_S = (0.0, 0.5, 1.0, 2.0, 4.0, 8.0)
+"""The time after a fault: the next step comes before, while or after the cluster reacts."""
+
+TABLE = "CREATE TABLE written (token text)"
+INSERT = (
+    "INSERT INTO written VALUES (rtrim(pg_read_file('/etc/hostname'), E'\\n') || '/' || gen_random_uuid()) "
+    "RETURNING token"
+)
+"""Each row has the name of the node that has written it. No later row can stand in for a lost one."""
+ON_DISK = f"{PROGRAMS}/postgres -D /srv/disk/data -p 5433"
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """A group with an address, and what its clients and the checkers must know about it."""
+
+    name: str
+    address: str
+    port: int
+    service: str
+    """The options of `resource create` for its service."""
+    is_database: bool = False
+    is_main_process: Callable[[bytes], bool] | None = None
+    """Finds the process that may run on only one node, by its command line."""
+
+
+GROUPS = (
+    Group("unit", "10.77.9.101", 8080, "--type systemd:web", is_main_process=is_web_server),
+    Group(
+        "agent",
+        "10.77.9.102",
+        80,
+        "--type ocf:heartbeat:nginx --set configfile=/etc/nginx/nginx.conf",
+        is_main_process=lambda line: line.startswith(b"nginx: master"),
+    ),
+    Group(
+        "disk",
+        "10.77.9.103",
+        5433,
+        f"--type 'Generic Application' --set 'command_line={ON_DISK}' --set user=postgres --set stop_signal=SIGINT",
+        is_database=True,
+        is_main_process=lambda line: line.startswith(ON_DISK.replace(" ", "\0").encode()),
+    ),
+    Group("replicas", "10.77.9.104", 5432, "--type postgresql --set 'access=host all all all trust'", is_database=True),
+)
+
+PREPARE = f"""
+cat >/etc/systemd/system/web.service <<END
+[Service]
+ExecStart={" ".join(WEB_SERVER)} {GROUPS[0].address} {GROUPS[0].port}
+END
+cat >/etc/nginx/nginx.conf <<END
+user www-data;
+pid /run/nginx.pid;
+error_log /var/log/nginx/error.log;
+events {{}}
+http {{ access_log off; server {{ listen 80; location / {{ return 200 "$HOSTNAME"; }} }} }}
+END
+install {SHARED_POINT}/{AGENT} /usr/sbin/
+mkdir -p {SHARED_POINT}/$HOSTNAME /var/log/quorate
+echo "{SHARED_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
+mount /var/log/quorate
+systemctl daemon-reload
+"""
+"""The logs are in the shared folder, so that the report of a failure has the last lines before each power loss."""
+FILL_DISK = f"""
+mount --mkdir {path("disk")} /srv/disk
+install -d -o postgres /srv/disk/data
+setpriv --reuid postgres --regid postgres --clear-groups {PROGRAMS}/initdb --no-sync -A trust -D /srv/disk/data
+echo "host all all all trust" >>/srv/disk/data/pg_hba.conf
+printf '%s\\n' "listen_addresses = '*'" "recovery_init_sync_method = syncfs" >>/srv/disk/data/postgresql.conf
+umount /srv/disk
+"""
+
+
+def shell(lab: Lab, machine: str, script: str) -> None:
+    done = backends.run(lab.backend, lab.machine(machine), ("bash", "-ec", script), limit_s=LIMIT_S, capture=True)
+    assert done.returncode == 0, done.stderr
+
+
+class Machines:
+    """Three machines with a shared disk. The test and the fence device change them, but never at the same time."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab, self._disks = lab, SharedDisks(lab, ["disk"])
+        self._alone = threading.RLock()
+        self._began_s = boot_time_s()
+        for node in NODES:
+            self._disks.attach(node)
+
+    def say(self, text: str) -> None:
+        print(f"{boot_time_s() - self._began_s:6.1f} s (boot time {boot_time_s():.1f}): {text}", flush=True)
+
+    def cause(self, what: str, act: Callable[[], object]) -> None:
+        """Cause a fault, unless an earlier one prevents it. For example, a machine that is off cannot freeze."""
+        with self._alone:
+            self.say(what)
+            try:
+                act()
+            except LabError as problem:
+                self.say(f"  not possible: {problem.problem.what}")
+
+    def power_off(self, *nodes: str) -> None:
+        for node in nodes:
+            self._disks.power_off(node)
+
+    def fence(self, node: str) -> None:
+        self.cause(f"  the cluster fences {node}", partial(self.power_off, node))
+
+    def power_on(self) -> None:
+        """Start all machines that are off."""
+        for node in NODES:
+            with self._alone:
+                if not self.lab.backend.is_on(self.lab.machine(node)):
+                    self.lab.power_on(node)
+                    self._disks.attach(node)
+
+    def repair(self) -> None:
+        """End all faults."""
+        with self._alone:
+            self.say("all faults end")
+            self.lab.heal()
+            for node in NODES:
+                if self.lab.backend.is_on(self.lab.machine(node)):
+                    self.lab.unfreeze(node)
+        self.power_on()
+
+
+def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable[[], object]]:
+    """Return a fault, and the function that causes it. The choice does not depend on the state of the cluster."""
+    lab, (node, other) = machines.lab, choose.sample(NODES, 2)
+    role, group = choose.choice(ROLES), choose.choice(GROUPS).name
+    move = partial(Scenario(lab, print).ask, "group", "move", group, "--to", node)
+    faults: list[tuple[int, str, Callable[[], object]]] = [
+        (4, f"{node} loses power", partial(machines.power_off, node)),
+        (1, "all nodes lose power", partial(machines.power_off, *choose.sample(NODES, 3))),
+        (4, f"the {role} of {node} is killed", partial(lab.kill, node, [role])),
+        (2, f"the {role} of {node} is stopped", partial(lab.freeze, node, role)),
+        (2, f"{node} freezes", partial(lab.freeze, node)),
+        (2, f"{node} is cut off from the other nodes", partial(lab.cut, node, "others", networks=("a", "b"))),
+        (1, f"{node} is cut off from {other}", partial(lab.cut, node, other)),
+        (1, f"packets from {node} to {other} are lost", partial(lab.cut, node, other, one_way=True)),
+        (1, f"all packets from {node} are lost", partial(lab.cut, node, "others", one_way=True)),
+        (1, f"all packets to {node} are lost", partial(lab.cut, "others", node, one_way=True)),
+        (4, f"group {group} moves to {node}", move),
+    ]
+    ((_, what, act),) = choose.choices(faults, [weight for weight, _, _ in faults])
+    return what, act
+
+
+@pytest.fixture
+def machines() -> Iterator[Machines]:
+    """A cluster with a fence device, in which all groups are online."""
+    with with_systemd("random", 3) as lab:
+        (lab.folder / SHARED_FOLDER / AGENT).write_text(AGENT_PROGRAM)
+        for node in NODES:
+            shell(lab, node, PREPARE)
+            sync_disk(lab, node)
+            (lab.folder / node / "log").symlink_to(lab.folder / SHARED_FOLDER / node)
+        made = Machines(lab)
+        shell(lab, "node1", FILL_DISK)
+        Scenario(lab, print).bring_up()
+        with power_switch(lab, made.fence):
+            for words in commands():
+                quorate_output(lab, 1, *shlex.split(words))
+            yield made
+
+
+def commands() -> Iterator[str]:
+    yield f"fence create switch --agent {AGENT} " + " ".join(f"--node {node}={node}" for node in NODES)
+    for group, node in zip(GROUPS, itertools.cycle(NODES)):
+        name, needs = group.name, f"[{group.name}-address]"
+        create = f"resource create --group {name}"
+        yield f"group create {name} --preferred {node}"
+        yield f"group set {name} failover_threshold=10000"  # the cluster must not give a group up
+        yield f"{create} {name}-address --type 'IP Address' --set address={group.address} --set prefix_length=24"
+        if name == "disk":
+            yield f"{create} disk-files --type 'File System' --set device={path('disk')} --set mount_point=/srv/disk"
+            needs += " and [disk-files]"
+        yield f"{create} {name}-service {group.service} --depends-on '{needs}'"
+        yield f"group online {name} --wait"
+
+
+def record(lab: Lab, group: Group) -> Path:
+    return lab.folder / f"{group.name}.jsonl"
+
+
+def query(lab: Lab, group: Group, statement: str) -> list[str]:
+    """Return the answer that a client gets from the database of a group."""
+    source = f"host={group.address} port={group.port} user=postgres connect_timeout=2 tcp_user_timeout=5000"
+    words, answer = (f"{PROGRAMS}/psql", source, "-XAtqc", statement), list[str]()
+
+    def is_answered() -> bool:
+        done = backends.run(lab.backend, lab.machine("client"), words, limit_s=LIMIT_S, capture=True)
+        answer[:] = done.stdout.split()
+        return done.returncode == 0
+
+    until(f"group {group.name} answers {statement}", is_answered, LIMIT_S)
+    return answer
+
+
+def check_answers(lab: Lab, group: Group) -> None:
+    """Check that two nodes have never answered the clients of a group at the same time."""
+    probes = (replace(probe, node=probe.node.partition("/")[0]) for probe in outages.read(record(lab, group)))
+    check_one_owner([f"{group.name}: {proof}" for proof in outages.both_active(probes)])
+
+
+def check_rows(lab: Lab, group: Group) -> int:
+    """Check that the database of a group has every acknowledged row. Return their number."""
+    acknowledged = {probe.node for probe in outages.read(record(lab, group)) if probe.ok}
+    check_nothing_lost([f"{group.name}: {row}" for row in acknowledged - {*query(lab, group, "TABLE written")}])
+    return len(acknowledged)
+
+
+def check_recovery(machines: Machines) -> None:
+    """Wait until all nodes vote and all groups serve their clients, and check their data."""
+    lab, since_ms = machines.lab, boot_time_s() * 1000
+
+    def is_served(group: Group) -> bool:
+        return all(probe.ok and probe.sent_ms > since_ms for probe in outages.read(record(lab, group))[-5:])
+
+    def is_whole() -> bool:
+        machines.power_on()  # a fencing that began during the faults can end after them
+        with contextlib.suppress(LabError):
+            return all(map(is_served, GROUPS)) and len(voters_up(lab)) == 3 and {*node_states(lab).values()} == {"up"}
+        return False
+
+    try:
+        until("all nodes vote, and all groups serve their clients", is_whole, LIMIT_S)
+    except AssertionError:
+        scenario = Scenario(lab, print)
+        print(scenario.ask("cluster", "status"))
+        for group in itertools.filterfalse(is_served, GROUPS):
+            print(scenario.ask("explain", "group", group.name))
+        raise
+    rows = {group.name: check_rows(lab, group) for group in GROUPS if group.is_database}
+    machines.say(f"all groups are served; acknowledged rows: {rows}")
+
+
+@contextlib.contextmanager
+def watched(lab: Lab, group: Group) -> Iterator[None]:
+    """Run the client of a group, and look for two owners. The checks also run after a failure."""
+    with contextlib.ExitStack() as stack:
+        options: tuple[str, ...] = ("--every-ms", "40")  # with longer gaps, the record cannot prove two owners
+        if group.is_database:
+            query(lab, group, TABLE)
+            options += ("--limit-ms", "1000", "--query", INSERT)
+        stack.callback(check_answers, lab, group)
+        stack.enter_context(probing(lab, f"{group.address}:{group.port}", record(lab, group), options))
+        if group.is_main_process is not None:
+            watch = ProcessWatch(lab, group.is_main_process, pause_s=0.1)
+            stack.callback(lambda: check_one_owner([f"{group.name}: {both}" for both in watch.active_on_two_nodes]))
+            stack.enter_context(watch.running())
+        yield
+        assert group.is_main_process is None or watch.has_seen_group, "the watch does not know the process"
+
+
+def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: Machines) -> None:
+    print(f"QUORATE_TEST_SEED={SEED} QUORATE_TEST_FAULT_SECONDS={SECONDS:g}")
+    choose = random.Random(SEED)
+    with contextlib.ExitStack() as stack:
+        for group in GROUPS:
+            stack.enter_context(watched(machines.lab, group))
+        check_recovery(machines)
+        end_s = boot_time_s() + SECONDS
+        while boot_time_s() < end_s:
+            for _ in range(choose.randint(1, 3)):
+                machines.cause(*draw_fault(choose, machines))
+                time.sleep(choose.choice(PAUSES_S))
+            machines.repair()
+            check_recovery(machines)
+        ReplicaTrial(Scenario(machines.lab, print), "replicas", choose).wait_for_replicas()
