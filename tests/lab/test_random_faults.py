@@ -48,6 +48,8 @@ NODES = ("node1", "node2", "node3")
 ROLES = ("sentinel", "service", "etcd", "host")
 PAUSES_S = (0.0, 0.5, 1.0, 2.0, 4.0, 8.0)
 """The time after a fault: the next step comes before, while or after the cluster reacts."""
+OFF_S = 2.0
+"""How long a fenced machine stays off. If the cluster finds it on when it checks the result, it fences it again."""
 
 TABLE = "CREATE TABLE written (token text)"
 INSERT = (
@@ -133,6 +135,7 @@ class Machines:
         self.lab, self._disks = lab, SharedDisks(lab, ["disk"])
         self._alone = threading.RLock()
         self._began_s = boot_time_s()
+        self._fenced_s = dict.fromkeys(NODES, 0.0)
         for node in NODES:
             self._disks.attach(node)
 
@@ -153,13 +156,15 @@ class Machines:
             self._disks.power_off(node)
 
     def fence(self, node: str) -> None:
-        self.cause(f"  the cluster fences {node}", partial(self.power_off, node))
+        with self._alone:
+            self.cause(f"  the cluster fences {node}", partial(self.power_off, node))
+            self._fenced_s[node] = boot_time_s()
 
     def power_on(self) -> None:
-        """Start all machines that are off."""
+        """Start all machines that are off, except those whose fencing may still go on."""
         for node in NODES:
             with self._alone:
-                if not self.lab.backend.is_on(self.lab.machine(node)):
+                if not self.lab.backend.is_on(self.lab.machine(node)) and boot_time_s() > self._fenced_s[node] + OFF_S:
                     self.lab.power_on(node)
                     self._disks.attach(node)
 

@@ -195,7 +195,7 @@ def primary_of(scenario: Scenario) -> object:
 @pytest.mark.soak
 def test_no_acknowledged_commit_is_lost_in_two_hundred_failures(options: tuple[str, ...]) -> None:
     checks = check_replicas(MANIFEST, None, options, COMMANDS, 200, 1, print)
-    assert len(checks) == 8
+    assert len(checks) == 9
     assert [check for check in checks if check.fault] == []
 
 
