@@ -1,8 +1,10 @@
-"""Pointers in the code lead to a page, section or rule that exists, and pages name modules that exist."""
+"""Pointers in the code lead to a page, section or rule that exists, and pages name code that exists."""
 
 from __future__ import annotations
 
+import ast
 import re
+import tomllib
 from itertools import chain
 from pathlib import Path
 from typing import Final
@@ -16,6 +18,10 @@ PAGE: Final = re.compile(r"(design|behaviours 0\d)((?:,? (?:and |to )?§\d+(?:\.
 RULE: Final = re.compile(r"design §4 rules? (\d+)")
 DECISION: Final = re.compile(r"decisions? (0\d{3})")
 MODULE: Final = re.compile(r"`([\w-]+/[\w/-]+\.py)")
+PLACE: Final = re.compile(r"`([\w./-]+(?:/[\w.-]*|\.py|\.toml))(?::([\w.]+))?`")
+"""A file or folder, and perhaps a name in the file: `core/authority/lease.py:Lease.tick`."""
+
+ARCHITECTURE: Final = (ROOT / "ARCHITECTURE.md").read_text()
 
 
 def sections(page: str) -> set[str]:
@@ -48,7 +54,8 @@ def test_every_rule_and_decision_that_the_code_names_exists() -> None:
 
 
 def test_every_module_that_a_page_names_exists() -> None:
-    named = {(path, module) for path in DOCS.rglob("*.md") for module in MODULE.findall(path.read_text())}
+    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *DOCS.rglob("*.md")]
+    named = {(path, module) for path in pages for module in MODULE.findall(path.read_text())}
     lost = {
         f"{path.relative_to(ROOT)}: {module}"
         for path, module in named
@@ -56,3 +63,47 @@ def test_every_module_that_a_page_names_exists() -> None:
     }
     assert len(named) > len(lost)
     assert not lost
+
+
+def defines(path: Path, dotted_name: str) -> bool:
+    """Return True if a module defines this function, class or `Class.method`."""
+    body = ast.parse(path.read_text()).body
+    for name in dotted_name.split("."):
+        found = [
+            node
+            for node in body
+            if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) and node.name == name
+        ]
+        if not found:
+            return False
+        body = found[0].body
+    return True
+
+
+def test_architecture_has_at_most_250_lines() -> None:
+    assert len(ARCHITECTURE.splitlines()) <= 250
+
+
+def test_every_path_and_function_that_the_architecture_names_exists() -> None:
+    named = PLACE.findall(ARCHITECTURE)
+    assert {("core/", ""), ("start.py", "main")} <= set(named), "the pattern finds folders and functions"
+    lost = [
+        (place, name)
+        for place, name in named
+        if not any(
+            path.exists() and (not name or defines(path, name)) for path in (ROOT / place, ROOT / "src/quorate" / place)
+        )
+    ]
+    assert not lost
+
+
+def test_architecture_and_design_show_the_layers_of_the_import_contract() -> None:
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    (layers,) = (contract["layers"] for contract in contracts if contract["id"] == "layers")
+    drawing = ARCHITECTURE.partition("## Layers")[2].split("```")[1]
+    table = (DOCS / "explanation/design.md").read_text().partition("| Layer |")[2].partition("\n\n")[0]
+    drawn = [line.partition("  ")[0] for line in drawing.strip().splitlines()]
+    listed = [row.split("|")[1] for row in table.splitlines()[2:]]
+    enforced = [re.findall(r"\w+", layer) for layer in layers]
+    assert [re.findall(r"\w+", layer) for layer in drawn] == enforced
+    assert [re.findall(r"\w+", layer) for layer in listed] == enforced
