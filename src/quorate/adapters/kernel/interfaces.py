@@ -5,7 +5,7 @@ asks for an acknowledgement, and the kernel answers before `send` returns. An ad
 kernel removes the address. Adding the address again extends the lifetime.
 
 This module imports only the standard library, because the sentinel loads it to delete an address. A takeover must not
-wait until a library for netlink, which has 14 MB, is loaded (docs/decisions/resource-hosts-and-the-kernel.md).
+wait until a library for netlink, which has 14 MB, is loaded (decision 0005).
 """
 
 from __future__ import annotations
