@@ -119,3 +119,9 @@ def test_an_agent_that_switches_no_machine_off_gives_no_proof(agent: str) -> Non
     assert (plugs(result), result.codes, result.configuration.groups["r"].settings) == ({}, {"fence_no_power"}, {})
     both = cib(weak + device("power", "pcmk_host_list=n1"), more=levels("n1 1 weak", "n1 2 power"))
     assert plugs(from_pacemaker(both)) == {"power": (2, {"n1": "n1"})}
+
+
+def test_a_device_loses_the_method_that_confirms_a_reboot_too_early() -> None:
+    result = from_pacemaker(cib(device("f", "pcmk_host_list=n1 ip=10.0.9.1 method=cycle", "fence_ipmilan")))
+    assert result.configuration.fence_devices["f"].parameters == {"ip": "10.0.9.1"}
+    assert result.codes == {"fence_method_unsafe"}

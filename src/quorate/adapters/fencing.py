@@ -50,7 +50,7 @@ class InstalledAgents:
         program = self._folder / agent
         if reason := command_problem((str(program),)):
             return AgentAnswer(None, f"{program} must not run as root, because {reason}")
-        lines = "".join(f"{name}={value}\n" for name, value in inputs.items())
+        lines = "".join(f"{name}={_protected(value)}\n" for name, value in inputs.items())
         try:
             ended = await ChildProgram(
                 (str(program),),
@@ -68,6 +68,14 @@ class InstalledAgents:
         if ended.status is None:
             return AgentAnswer(None, f"the fence agent {ended.words} and was killed")
         return AgentAnswer(ended.status, end_of_output(ended.output, inputs))
+
+
+def _protected(value: str) -> str:
+    """Return a value in quotes if an agent would change it: agents remove blanks at the end, and one pair of quotes.
+
+    Other values get no quotes, because the agents that are not written in Python would keep them.
+    """
+    return f'"{value}"' if value != value.rstrip() or (value.startswith('"') and value.endswith('"')) else value
 
 
 def end_of_output(printed: bytes, inputs: Mapping[str, str]) -> str:

@@ -16,7 +16,7 @@ from quorate.importers.drafts import Names, milliseconds, whole_number
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
-from quorate.model.fencing import RANGES, RESERVED, FenceAction, is_agent
+from quorate.model.fencing import RANGES, RESERVED, FenceAction, confirms_too_early, is_agent
 from quorate.model.problems import warning
 from quorate.model.secret_rule import is_secret_name
 from quorate.schema.configuration import FenceDeviceEntry
@@ -154,6 +154,9 @@ def _with_parameters(
             report.carried(time.part, f"{setting} of fence device {primitive.id}")
     of_pacemaker = {*RESERVED, "delay", "priority", "stonith-timeout"}
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
+    for pair in [one for one in for_agent if confirms_too_early(one.name, one.value)]:
+        report.left_out(pair.part, warning("fence_method_unsafe"))
+        for_agent.remove(pair)
     secrets = [pair for pair in for_agent if is_secret_name(pair.name)]
     for pair in for_agent:
         pair.part.accept()

@@ -29,6 +29,14 @@ def is_agent(name: str) -> bool:
     return _AGENT.fullmatch(name) is not None
 
 
+def confirms_too_early(name: str, value: str) -> bool:
+    """Return True if this parameter lets an agent confirm a reboot while the machine still runs.
+
+    With `method=cycle`, an agent only sends the command. Otherwise it waits until the device says that the plug is off.
+    """
+    return name == "method" and value.strip('" ').lower() == "cycle"
+
+
 class FenceDevice(Value, frozen=True, kw_only=True):
     """A device that can switch nodes off. A program of the fence-agents family controls it."""
 

@@ -57,7 +57,7 @@ def fence_test_page(found: FenceTest) -> Page:
     words = (
         "it reports the state of every plug"
         if found.succeeded
-        else "it does not report the state of every plug, so the cluster cannot rely on it"
+        else "it does not report the true state of every plug, so the cluster cannot rely on it"
     )
     sentence = f"fence device {found.device}, tested from {with_kind(found.answered_by)}: {words}"
     return Page((Section(sentences=(sentence,), table=Table(("node", "call", "result", "found"), rows)),))

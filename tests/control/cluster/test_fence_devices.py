@@ -10,6 +10,7 @@ from quorate.control.cluster.fence_devices import check_device, create_device, d
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.fencing import FenceAttempt, FenceHistory
+from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.ports.fencing import AgentAnswer
 from quorate.schema.fencing import NewFenceDevice
@@ -32,7 +33,7 @@ async def test_fence_device_is_refused_with_all_errors_at_once_but_without_secre
         name="?",
         agent="/bin/sh",
         plugs={"node3": "", "node9": "1"},
-        parameters={"action": "on", "two words": "x", "pin": "a\nb"},
+        parameters={"action": "on", "two words": "x", "pin": "a\nb", "method": "Cycle"},
         secrets={"pin": "c"},
         level=0,
         timeout_s=0,
@@ -42,6 +43,7 @@ async def test_fence_device_is_refused_with_all_errors_at_once_but_without_secre
     assert {problem.code for problem in caught.value.problems} == {
         "name_form", "fence_agent_form", "fence_plug_form", "name_unknown", "fence_parameter_reserved",
         "fence_parameter_form", "fence_value_form", "fence_parameter_twice", "fence_out_of_range",
+        "fence_method_unsafe",
     }  # fmt: skip
     assert "a\nb" not in str(caught.value)
     assert await refused(world, create(replace(GOOD, plugs={}))) == {"fence_without_nodes"}
@@ -85,7 +87,11 @@ async def test_fence_device_view_lists_past_calls_with_node_and_result(world: No
 
 async def test_fence_device_check_asks_for_the_state_of_every_plug_and_switches_nothing(world: NodeInMemory) -> None:
     await run(world, create(replace(GOOD, plugs={"node2": "6", "node3": "7"})))
-    world.agents.plugs = {"6": True, "7": False}
+    world.agents.plugs = {"6": True, "7": True}
+    assert (await check_device(world, "ipmi")).succeeded
+    world.agents.plugs["7"] = False
+    assert not (await check_device(world, "ipmi")).succeeded, "node3 runs, so plug 7 is not its plug"
+    await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     found = await check_device(world, "ipmi")
     assert found.succeeded
     assert [(check.node, check.found) for check in found.checks] == [("", "answers"), ("node2", "on"), ("node3", "off")]

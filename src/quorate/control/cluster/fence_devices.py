@@ -20,7 +20,7 @@ from quorate.core.fencing.targets import agent_inputs
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.fencing import RANGES, RESERVED, FenceDevice, is_agent
+from quorate.model.fencing import RANGES, RESERVED, FenceDevice, confirms_too_early, is_agent
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.model.secret_rule import is_secret_name
@@ -39,6 +39,9 @@ from quorate.schema.fencing import (
 
 SETTINGS: Final = ("agent", "action", "level", "delay_ms", "retries", "timeout_s", "managed_by")
 """The settings of a fence device, except for its plugs and the parameters of its agent."""
+
+NO_PLUG: Final = "no-such-plug.invalid"
+"""A plug that no device has. Some agents use the plug as a host name."""
 
 _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
 
@@ -169,6 +172,8 @@ def _parameter_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
                 found.append(error("fence_parameter_form", where=where, parameter=quoted(name)))
             elif name in RESERVED:
                 found.append(error("fence_parameter_reserved", where=where, parameter=name))
+            elif isinstance(value, str) and confirms_too_early(name, value):
+                found.append(error("fence_method_unsafe", where=where))
             if isinstance(value, str) and not _one_line(value):  # the value may be a password, so do not show it
                 found.append(error("fence_value_form", where=where, parameter=quoted(name)))
     twice = request.parameters.keys() & request.secrets.keys()
@@ -250,13 +255,18 @@ async def check_device(context: Context, name: str) -> FenceTest:
         raise Refused([refusal]) from problem
     answer = await context.agents.call(device.agent, agent_inputs(device, secrets, 0, "", "monitor"), limit_s)
     checks = [FenceCheck(action="monitor", succeeded=answer.status == 0, found=_answer_words(answer, "answers"))]
-    for number in sorted(device.plugs, key=int):
-        node = node_name(view, int(number))
-        answer = await context.agents.call(
-            device.agent, agent_inputs(device, secrets, int(number), node, "status"), limit_s
-        )
-        found = "off" if answer.status == 2 else _answer_words(answer, "on")
-        checks.append(FenceCheck(action="status", node=node, succeeded=answer.status in {0, 2}, found=found))
+    for number in sorted(map(int, device.plugs)):
+        node = node_name(view, number)
+        answer = await context.agents.call(device.agent, agent_inputs(device, secrets, number, node, "status"), limit_s)
+        checks.append(_plug_check(view, number, answer))
+    if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
+        # An agent for one machine, such as fence_ipmilan, ignores the plug. It would switch off the wrong node.
+        inputs = agent_inputs(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
+        if (await context.agents.call(device.agent, inputs, limit_s)).status == 0:
+            found = (
+                "the agent ignores the plug, and would switch off the wrong machine; create one device for each node"
+            )
+            checks.append(FenceCheck(action="status", succeeded=False, found=found))
     # Some agents for a single plug answer "monitor" with 2 if the plug is off. So only the checks of the plugs count.
     plugs_good = all(check.succeeded for check in checks[1:])
     return FenceTest(
@@ -265,6 +275,17 @@ async def check_device(context: Context, name: str) -> FenceTest:
         succeeded=plugs_good and bool(device.plugs),
         checks=tuple(checks),
     )
+
+
+def _plug_check(view: ClusterView, node: int, answer: AgentAnswer) -> FenceCheck:
+    """Judge the state of a plug. A device that calls a running node off would confirm a fencing without effect."""
+    name, member = node_name(view, node), view.authority.up().get(node)
+    if answer.status != 2:
+        return FenceCheck(action="status", node=name, succeeded=answer.status == 0, found=_answer_words(answer, "on"))
+    if member is not None and member.record.suspicion is None:
+        found = "off, but the node runs; check the plug and the address of the device"
+        return FenceCheck(action="status", node=name, succeeded=False, found=found)
+    return FenceCheck(action="status", node=name, succeeded=True, found="off")
 
 
 def _answer_words(answer: AgentAnswer, succeeded: str) -> str:

@@ -105,6 +105,11 @@ PROBLEMS: Final[Messages] = {
         cause="The device was created, but this node cannot use it yet. Other nodes were not checked.",
         remedy="install the package fence-agents on every node, because any node may have to fence another",
     ),
+    "fence_method_unsafe": Message(
+        "with method=cycle, the fence agent can report success while the node still runs",
+        cause="The agent does not wait until the machine is off. So a group could run on two nodes.",
+        remedy="leave this parameter out, or give method=onoff",
+    ),
     "fence_out_of_range": Message(
         "{setting} is {value}, which is out of range",
         cause="A setting of a fence device is too small or too large.",

@@ -1,0 +1,142 @@
+"""Agents of Debian's package fence-agents: one keeps its state in a file, one speaks Redfish with a server."""
+
+from __future__ import annotations
+
+import base64
+import json
+import ssl
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import Final
+
+import pytest
+from in_memory.commands_run import run
+from in_memory.node_in_memory import NodeInMemory
+from servers.etcd_pki import certificates
+
+from quorate.adapters.fencing import InstalledAgents
+from quorate.control.cluster.fence_devices import check_device, create_device
+from quorate.core.fencing.targets import agent_inputs
+from quorate.model.fencing import FenceDevice
+from quorate.ports.fencing import AgentAnswer
+from quorate.runtime.overriding import override
+from quorate.schema.fencing import FenceTest, NewFenceDevice
+
+pytestmark = pytest.mark.slow  # `./test --fast` does not install the package
+
+AGENTS: Final = InstalledAgents("/usr/sbin")
+LIMIT_S: Final = 120
+SYSTEM: Final = "/redfish/v1/Systems/1"
+
+
+class Controller(HTTPServer):
+    """The management controller of one machine, with the part of Redfish that switches it."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(("127.0.0.1", 0), Request)
+        files, tls = certificates(folder), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(files.certificate, files.key)
+        self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.password, self.power = "the password", "On"
+        self.resets: list[str] = []
+
+    @property
+    def parameters(self) -> dict[str, str]:
+        place = {"ip": "127.0.0.1", "ipport": str(self.server_port), "systems_uri": SYSTEM}
+        return {**place, "username": "fence", "ssl_insecure": "1"}
+
+
+class Request(BaseHTTPRequestHandler):
+    server: Controller
+
+    def do_GET(self) -> None:
+        actions = {"#ComputerSystem.Reset": {"target": f"{SYSTEM}/Actions/ComputerSystem.Reset"}}
+        if self._is_allowed():
+            self._answer(200, {"PowerState": self.server.power, "Actions": actions})
+
+    def do_POST(self) -> None:
+        reset = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["ResetType"]
+        if self._is_allowed():
+            self.server.resets.append(reset)
+            self.server.power = "Off" if reset == "ForceOff" else "On"
+            self._answer(200, {})
+
+    def _is_allowed(self) -> bool:
+        expected = base64.b64encode(f"fence:{self.server.password}".encode()).decode()
+        if self.headers["Authorization"] != f"Basic {expected}":
+            self._answer(401, {})
+            return False
+        return True
+
+    def _answer(self, status: int, body: object) -> None:
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(text := json.dumps(body).encode())))
+        self.end_headers()
+        self.wfile.write(text)
+
+    @override
+    def log_message(self, *_: object) -> None:
+        """Log nothing."""
+
+
+@pytest.fixture
+def controller(tmp_path: Path) -> Iterator[Controller]:
+    with Controller(tmp_path) as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield server
+        server.shutdown()
+        thread.join()
+
+
+async def call(agent: str, parameters: dict[str, str], action: str, **secrets: str) -> AgentAnswer:
+    """Call an agent with the lines that the cluster gives it to fence node 3."""
+    assert AGENTS.has(agent), "install the package fence-agents: scripts/setup tests"
+    device = FenceDevice(name="device", agent=agent, plugs={"3": "7"}, parameters=parameters)
+    return await AGENTS.call(agent, agent_inputs(device, secrets, 3, "node3", action), LIMIT_S)
+
+
+async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTest:
+    """Create a device with fence_dummy, and return the result of `quorate fence test`."""
+    world.agents = AGENTS  # type: ignore[assignment]
+    device = NewFenceDevice(name="device", agent="fence_dummy", plugs=plugs, parameters=parameters, timeout_s=LIMIT_S)
+    await run(world, lambda view, change_context: create_device(view, device, True, change_context))
+    return await check_device(world, "device")
+
+
+async def test_real_agent_switches_a_machine_off_and_reports_that_with_status_2(controller: Controller) -> None:
+    answer = await call("fence_redfish", controller.parameters, "off", password=controller.password)
+    assert (answer.status, controller.resets) == (0, ["ForceOff"]), answer.words
+    answer = await call("fence_redfish", controller.parameters, "status", passwd=controller.password)  # the older name
+    assert answer.status == 2, answer.words
+
+
+async def test_real_agent_with_a_wrong_password_fails_and_switches_nothing(controller: Controller) -> None:
+    answer = await call("fence_redfish", {**controller.parameters, "verbose": "1"}, "off", password="wrong horse")
+    assert (answer.status, controller.resets) == (1, [])
+    assert "Unable to get PowerState" in answer.words
+
+
+@pytest.mark.parametrize("password", ['"in quotes"', "a=b ends with a blank "])
+async def test_real_agent_gets_a_password_without_any_change(controller: Controller, password: str) -> None:
+    controller.password = password
+    answer = await call("fence_redfish", controller.parameters, "status", password=password)
+    assert answer.status == 0, answer.words
+
+
+async def test_fence_test_fails_if_a_real_agent_calls_a_running_node_off(world: NodeInMemory, tmp_path: Path) -> None:
+    parameters = {"status_file": str(tmp_path / "of another machine")}
+    assert (await call("fence_dummy", parameters, "off")).status == 0, "it would confirm that the node is off"
+    found = await checked(world, parameters, {"node3": "7"})
+    assert not found.succeeded
+    assert found.checks[-1].found.startswith("off, but the node runs")
+
+
+async def test_fence_test_fails_if_a_real_agent_ignores_the_plugs(world: NodeInMemory, tmp_path: Path) -> None:
+    (tmp_path / "status").write_text("on")
+    found = await checked(world, {"status_file": str(tmp_path / "status")}, {"node2": "6", "node3": "7"})
+    assert not found.succeeded
+    assert [check.found for check in found.checks[:3]] == ["answers", "on", "on"]
+    assert "one device for each node" in found.checks[-1].found
