@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.decision_time import DecisionTime
-from quorate.core.drills import Ending, drained, ending_of, objections, resumed, scheduled_node, with_result
+from quorate.core.drills import LIMIT_S, Ending, drained, ending_of, objections, resumed, scheduled_node, with_result
 from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.model import keys
 from quorate.model.availability import Interruption
@@ -122,3 +122,12 @@ def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:
     cluster.put(keys.DRILL + "1", replace(DRAIN, id="1", requested_s=day_s, state="succeeded"))
     assert scheduled_node(cluster.view, 3, 7 * day_s) == 0
     assert scheduled_node(cluster.view, 3, 8 * day_s) == 2
+
+
+def test_drill_fails_at_its_time_limit_and_says_what_has_not_happened(cluster: Cluster) -> None:
+    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S - 1) is None
+    stays = Ending("failed", "the node did not carry it out, or did not return in time")
+    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S) == stays
+    cluster.assigned(2, number=2)
+    idle = Ending("failed", "these groups did not work again in time: g")
+    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + LIMIT_S) == idle

@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.batch import decide_batch
 from quorate.model import keys
 from quorate.model.membership import JoinRequest
 from quorate.model.records import Change, Position
@@ -298,3 +300,12 @@ def test_moving_group_goes_to_another_node_if_its_target_is_lost() -> None:
     made = cluster.carry_out()
     assert made.owner == 3
     assert Reason(code="node_down", node=2) in made.reasons
+
+
+def test_full_batch_leaves_the_groups_with_lower_priority_for_the_next_one() -> None:
+    cluster = Cluster()
+    for name, priority in (("low", 1000), ("high", 3000), ("medium", 2000)):
+        cluster.group(name, priority=priority)
+    batch = decide_batch(cluster.view, ("low", "high", "medium"), DecisionTime(1000.0), take=lambda *_: False)
+    assert [decision.assignment.group for decision in batch.decisions] == ["high"]
+    assert batch.postponed == {"low", "medium"}

@@ -15,8 +15,9 @@ from quorate.core.incidents.timeline import STAYS_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.incident import Incident, incident_sort_key
-from quorate.model.membership import JoinRequest, MemberRecord, SuspicionRecord
+from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.records import Change, Position
 from quorate.model.resources.workload import GroupFact, Move, Reason, ResourceFact
 
 GIVES_UP = Reason(code="resource_failed_for_good", subject="r")
@@ -382,3 +383,27 @@ def test_failure_of_a_resource_that_is_not_critical_is_not_an_incident() -> None
     seen.see(100.0, [])
     assert not seen.book.under_way
     assert not seen.book.ended
+
+
+def test_incident_names_the_node_that_becomes_the_coordinator_meanwhile() -> None:
+    seen = Watched(owner=1)
+    seen.down(1, 1.0)
+    seen.cluster.put(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=2))
+    seen.see(1.5, [keys.COORDINATOR])
+    seen.decided("g", 2.0)
+    seen.said("g", 3.0)
+    assert [(at_ms, node) for at_ms, node, what in told(seen.one()) if "coordinator" in what] == [(500, "n3")]
+
+
+def test_incident_ends_if_its_group_is_taken_offline_or_deleted() -> None:
+    seen = Watched(groups=2)
+    seen.down(2, 1.0)
+    seen.cluster.intent("g", persistent_state=False)
+    gone = [keys.SPEC_GROUP + "g2", keys.ASSIGNMENT + "g2"]
+    seen.cluster.view.apply(Position(1, 999), [Change(key, None, 999) for key in gone])
+    seen.see(2.0, [keys.INTENT_GROUP + "g", *gone])
+    seen.see(2.5, [])
+    assert [(group.outcome, group.why) for group in seen.one().groups] == [
+        ("offline", "the group should not be online any more"),
+        ("offline", "the group was deleted"),
+    ]

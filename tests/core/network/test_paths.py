@@ -6,7 +6,7 @@ import pytest
 
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.timings import Pace
-from quorate.core.network.paths import WINDOW, PathState, PeerPaths
+from quorate.core.network.paths import WINDOW, PathState, PeerPaths, has_healed
 
 BEAT, S = 0.2, 0.6
 
@@ -127,3 +127,12 @@ def test_paths_need_no_check_only_while_no_heartbeat_is_late_on_any_path() -> No
     paths.heard(3, "a", 7, 1, 5.1)
     assert paths.all_work(5.0 + BEAT)
     assert not paths.all_work(5.0 + S / 2 + 0.001), "from now on, a route can move to another network"
+
+
+def test_only_a_path_that_was_lost_before_counts_as_healed() -> None:
+    def path(network: str, *, heard: bool) -> PathState:
+        return PathState(2, network, heard, 0, 0, expected=0, missing=0)
+
+    before = (path("a", heard=True), path("b", heard=False))
+    assert has_healed(before, (path("a", heard=False), path("b", heard=True)))
+    assert not has_healed(before, (*before, path("new", heard=True)))

@@ -1,0 +1,75 @@
+"""A change of single keys begins and ends the interruptions of exactly the groups that it concerns."""
+
+from __future__ import annotations
+
+from in_memory.small_views import Cluster
+
+from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder
+from quorate.model import keys
+from quorate.model.availability import Interruption
+from quorate.model.maintenance import Maintenance
+from quorate.model.nodes import ClusterIntent
+from quorate.model.records import Change, Position
+
+EARLIER = Interruption(since_s=5.0, cause="node_failure")
+
+
+def watched() -> tuple[Cluster, InterruptionRecorder]:
+    """Return a cluster in which g works on node 1 since second 8, and h on node 2."""
+    cluster, recorder = Cluster(), InterruptionRecorder()
+    for node, group in enumerate(("g", "h"), 1):
+        cluster.group(group)
+        cluster.resource(f"{group}-r", group)
+        cluster.assigned(node, group)
+        cluster.fact(group, changed_at_s=8.0)
+    recorder.update(cluster.view, None, 10.0)
+    return cluster, recorder
+
+
+def test_lost_node_interrupts_only_its_own_groups_until_they_work_again() -> None:
+    cluster, recorder = watched()
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member(2)], 20.0)
+    lost = Interruption(since_s=20.0, cause="node_failure")
+    assert recorder.open == {"h": lost}
+    cluster.carry_out("h")
+    recorder.update(cluster.view, [keys.ASSIGNMENT + "h"], 21.0)
+    assert recorder.open == {"h": lost}
+    cluster.fact("h")
+    recorder.update(cluster.view, [keys.fact_group(cluster.view.assignments["h"].record.owner, "h")], 22.0)
+    assert (recorder.open, recorder.ended) == ({}, [EndedInterruption("h", lost, 22.0)])
+
+
+def test_new_resource_interrupts_its_group_until_it_is_online() -> None:
+    cluster, recorder = watched()
+    cluster.resource("new")
+    recorder.update(cluster.view, [keys.SPEC_RESOURCE + "new", keys.SPEC_RESOURCE + "deleted", keys.COORDINATOR], 20.0)
+    assert recorder.open == {"g": Interruption(since_s=20.0, cause="other")}
+
+
+def test_maintenance_of_the_cluster_ends_the_counted_interruption_of_a_group() -> None:
+    cluster, recorder = watched()
+    cluster.fact(states="failed")
+    recorder.update(cluster.view, [keys.fact_group(1, "g")], 20.0)
+    cluster.put(keys.INTENT_CLUSTER, ClusterIntent(maintenance=Maintenance(author="ann")))
+    recorder.update(cluster.view, [keys.INTENT_CLUSTER], 30.0)
+    assert recorder.ended == [EndedInterruption("g", Interruption(since_s=20.0, cause="resource_failure"), 30.0)]
+    assert recorder.open == {"g": Interruption(since_s=30.0, cause="maintenance")}
+
+
+def test_interruption_of_a_deleted_group_is_forgotten() -> None:
+    cluster, recorder = watched()
+    cluster.fact(states="failed")
+    recorder.update(cluster.view, [keys.fact_group(1, "g")], 20.0)
+    cluster.view.apply(Position(1, 999), [Change(keys.SPEC_GROUP + "g", None, 999)])
+    recorder.update(cluster.view, [keys.SPEC_GROUP + "g"], 30.0)
+    assert (recorder.open, recorder.ended) == ({}, [])
+
+
+def test_interruption_that_began_before_this_node_watched_counts_from_its_start() -> None:
+    cluster, recorder = watched()
+    cluster.fact("h", states="failed")
+    recorder.update(cluster.view, None, 20.0)
+    for group in ("g", "h"):
+        recorder.begin_earlier(cluster.view, group, EARLIER)
+    assert (recorder.open, recorder.ended) == ({"h": EARLIER}, [EndedInterruption("g", EARLIER, 8.0)])
