@@ -11,6 +11,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from quorate.control.groups.group import group_online
 from quorate.core.membership.upgrade_order import open_upgrade
 from quorate.model import keys
+from quorate.model.membership import MemberRecord
 from quorate.model.versions import Software
 
 
@@ -79,3 +80,31 @@ def test_placeholder_that_stands_for_nothing_is_refused_but_words_of_a_shell_are
     assert not told.exists()
     line.run(*words, f"sh -c 'echo ${{HOME}} | awk \"{{ print }}\" >{told}'")
     assert told.exists()
+
+
+def test_reboot_drains_the_node_first_and_resumes_it_when_it_is_back(line: CommandLine) -> None:
+    async def return_after_the_drain() -> None:
+        while not line.world.view.node_intent(2).drain:
+            await line.world.events.wait_for_change()
+        await line.world.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
+
+    returning = asyncio.run_coroutine_threadsafe(return_after_the_drain(), line.loop)
+    line.run("cluster", "upgrade", "--command", "true", "--node", "node2", "--reboot", f"touch {line.root}/{{node}}")
+    returning.result(10)
+    assert (line.root / "node2").exists()
+    assert json.loads(line.run("node", "show", "node2", "--json"))["state"] == "up"
+
+
+def test_node_whose_groups_stay_is_not_rebooted_and_takes_groups_again(line: CommandLine) -> None:
+    async def prepare() -> None:
+        await make_group(line.world, "web")
+        await make_resource(line.world, "site")
+        await line.world.assign("web", 2)
+        await run(line.world, lambda view, context: group_online(view, "web", context))
+        await line.world.report_desired_states("web")
+
+    line.do(prepare())
+    words = ("cluster", "upgrade", "--limit-s", "0", "--command", "true", "--node", "node2")
+    assert "its groups stay" in line.run(*words, "--reboot", f"touch {line.root}/rebooted", status=2)
+    assert not (line.root / "rebooted").exists()
+    assert json.loads(line.run("node", "show", "node2", "--json"))["state"] == "up"

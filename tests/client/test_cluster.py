@@ -236,3 +236,11 @@ async def test_program_with_asyncio_watches_and_changes_the_cluster_at_the_same_
         nodes.call(nodes.first.cut)
         first, second = await asyncio.gather(cluster.groups(), cluster.nodes())
         assert (len(first), len(second)) == (2, 2)
+
+
+def test_program_drains_a_node_and_resumes_it(nodes: TwoNodes) -> None:
+    with open_cluster("alpha") as cluster:
+        cluster.drain_node("node2")
+        assert cluster.nodes()[1].state in {"draining", "paused"}
+        cluster.resume_node("node2")
+        assert cluster.nodes()[1].state == "up"

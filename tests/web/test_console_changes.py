@@ -8,7 +8,7 @@ from html import unescape
 from pathlib import Path
 
 from in_memory.commands_run import make_group, make_resource, run
-from in_memory.console_browser import OWN, PASSWORD, Browser, browser
+from in_memory.console_browser import OWN, PASSWORD, Browser, add_past, browser
 from in_memory.node_in_memory import NodeInMemory, node_spec
 
 from quorate.api.listeners.identity import TlsPaths
@@ -18,6 +18,7 @@ from quorate.control.execution.list_part import ListPart
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.control.groups.group import group_online
 from quorate.control.history.past_changes import list_history
+from quorate.control.nodes.join_tokens import create_token
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
@@ -25,6 +26,8 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.workload import ResourceFact, ResourceFlags
 from quorate.node.config.paths import FilePaths
 from quorate.schema.alerts import NewAlertReceiver
+from quorate.schema.tokens import TokenRequest
+from quorate.web.pages.make_service import TEMPLATES
 from quorate.web.signing_in import COOKIE
 
 __all__ = ["browser"]
@@ -503,3 +506,35 @@ async def test_commands_have_the_reason_and_the_history_of_a_resource_has_change
     made = await browser.http.post("/make/service", data={**hidden, "start": "no", "do": "it"}, headers=OWN)
     assert made.status_code == 303, made.text.partition("<dialog")[2]
     assert "No changes are recorded" not in (await browser.http.get("/resources/shop-server")).text
+
+
+async def confirm(browser: Browser, path: str) -> None:
+    """Open a dialog, and press its button."""
+    done = await browser.http.post(path, data={**await browser.form(path), "do": "it"}, headers=OWN)
+    assert done.status_code == 303, done.text.partition("<dialog")[2]
+
+
+async def test_dialogs_end_a_drill_a_receiver_a_token_and_a_session(browser: Browser) -> None:
+    world = browser.world
+    await add_past(world)
+    await browser.person("ann", "administrator")
+    await browser.sign_in("ann")
+    await confirm(browser, "/drills/01B/stop")
+    assert world.view.drills["01B"].record.stop
+    await confirm(browser, "/alerts/ops/delete")
+    assert not world.view.alert_receivers
+    await run(world, lambda v, o: create_token(v, o, TokenRequest(), fingerprint=bytes(32), secret=bytes(16)))
+    settings = (await browser.http.get("/settings")).text
+    (revoke,) = re.findall(r'href="(/tokens/[^"]+/revoke)"', settings)
+    await confirm(browser, revoke)
+    assert revoke not in (await browser.http.get("/settings")).text
+    (end,) = re.findall(r'href="(/sessions/[^"]+/end)"', settings)
+    await confirm(browser, end)
+    assert (await browser.http.get("/settings")).status_code != 200
+
+
+def test_assistant_lets_a_unit_depend_on_its_disk_and_its_address() -> None:
+    answers = {"name": "db", "type": "nginx", "address": "192.0.2.7/24", "device": "/dev/sdb", "mount_point": "/srv"}
+    made = {one.key: [(new.type, new.depends_on) for new in one.resources(answers)] for one in TEMPLATES}
+    assert made["unit"] == [("ip_address", ""), ("systemd:nginx", "[db-address]")]
+    assert made["disk"] == [("file_system", ""), ("ip_address", ""), ("systemd:nginx", "[db-disk] and [db-address]")]

@@ -7,6 +7,7 @@ import re
 import pytest
 from in_memory.commands_run import run
 from in_memory.console_browser import OWN, PASSWORD, Browser, add_past, browser
+from in_memory.lossy_networks import add_networks
 
 from quorate.control.execution.list_part import ListPart
 from quorate.control.groups.group import group_online
@@ -347,3 +348,16 @@ async def test_long_history_has_pages(browser: Browser) -> None:
     assert [len(page.names) for page in pages] == [MOST_ROWS, MOST_ROWS]
     assert not set(pages[0].names) & set(pages[1].names)
     assert (await browser.page(pages[1].links["prev"])).names == pages[0].names
+
+
+async def test_page_of_networks_shows_each_path_and_explains_the_worst_one(browser: Browser) -> None:
+    await add_networks(browser.world)
+    await browser.person("ann", "viewer")
+    await browser.sign_in("ann")
+    page = (await browser.http.get("/networks")).text
+    assert "Heartbeats are lost over b. All nodes hear each other over a." in page
+    assert all(words in page for words in ("0.25", "10 %", "not heard", "no heartbeat arrives"))
+    assert "No effect yet, because a works in both directions." in page
+    chosen = (await browser.http.get("/networks", params={"from": "node2", "to": "node1", "over": "a"})).text
+    assert "0 of the last 50 heartbeats did not arrive" in chosen
+    assert "All is well." in chosen

@@ -9,6 +9,7 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.adapters.sealing import Keyring, new_key, read_keyring_text
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
+from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
 from quorate.control.cluster.fence_devices import change_device, create_device, delete_device, show_device
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.secret_values import decrypt_secrets, encrypt_again
@@ -19,6 +20,7 @@ from quorate.model.base import encode, replace
 from quorate.model.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
+from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.fencing import FenceChange, NewFenceDevice
 
 SAVED = read_keyring_text(f"{PASS_PHRASE_KEY} {'a1' * 32}\n")
@@ -169,3 +171,18 @@ async def test_preview_of_a_restore_does_not_tell_if_a_secret_is_the_stored_one(
     await set_pin(world, "hush")
     assert (await would_change(right), await would_change(wrong)) == (True, True)
     assert not await would_change(await saved(world, SAVED)), "the same change has set the secret"
+
+
+async def test_restore_deletes_the_password_of_a_receiver_if_it_changes_the_server(world: NodeInMemory) -> None:
+    mail = NewAlertReceiver(
+        name="ops", way="mail", target="ops@example.org", server="a.test:587", user="ann", secrets={"password": "hush"}
+    )
+    await run(world, lambda v, o: create_receiver(v, mail, o))
+    archive = await saved(world)
+    await run(world, lambda v, o: change_receiver(v, "ops", AlertReceiverChange(severity="error"), o))
+    assert await put_back(world, archive) == {}
+    assert not world.view.alert_receivers["ops"].record.secrets["password"].missing
+    change = AlertReceiverChange(server="b.test:587", secrets={"password": "newer"})
+    await run(world, lambda v, o: change_receiver(v, "ops", change, o))
+    assert (await put_back(world, archive)).keys() == {"secret_not_restored"}
+    assert world.view.alert_receivers["ops"].record.secrets["password"].missing

@@ -9,6 +9,7 @@ import pytest
 from in_memory.commands_run import Command, problems_of
 from in_memory.node_in_memory import NodeInMemory
 
+from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import networks, quorum
 from quorate.control.cluster import properties as cluster
@@ -27,6 +28,7 @@ from quorate.model.base import Damaged, replace
 from quorate.model.history import MAX_PLAIN_BYTES, Edit, HistoryFloor, PastValues, pack, unpack
 from quorate.model.problems import Refused
 from quorate.model.topology import NetworkSpec
+from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.fencing import FenceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
@@ -303,3 +305,15 @@ def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
     bomb = PastValues(packed=zlib.compress(b" " * (MAX_PLAIN_BYTES + 1)))
     with pytest.raises(Damaged, match="larger than"):
         unpack(bomb, "past/1")
+
+
+async def test_revert_restores_a_changed_or_deleted_receiver_of_alerts(world: NodeInMemory) -> None:
+    new = NewAlertReceiver(name="ops", way="mail", target="ops@example.org", severity="error")
+    await run(world, lambda v, o: alerts.create_receiver(v, new, o))
+    receiver = world.view.alert_receivers["ops"].record
+    await run(world, lambda v, o: alerts.change_receiver(v, "ops", AlertReceiverChange(target="a@example.org"), o))
+    await revert(world, await newest(world))
+    assert world.view.alert_receivers["ops"].record == receiver
+    await run(world, lambda v, o: alerts.delete_receiver(v, "ops", o))
+    await revert(world, await newest(world))
+    assert world.view.alert_receivers["ops"].record == receiver

@@ -1,0 +1,115 @@
+"""Every command that only reads shows its objects as text and as JSON, in a cluster that has one of everything."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from typing import Final
+
+from command_tree import COMMANDS
+from in_memory.command_line import CommandLine
+from in_memory.console_browser import add_past
+from in_memory.lossy_networks import add_networks
+
+from quorate.model import keys
+from quorate.model.fencing import FenceAttempt, FenceHistory
+from quorate.model.incident import Incident
+
+PROGRAM: Final = "--set command_line=/bin/true --set user=root"
+CHANGES: Final = (
+    "group create web",
+    f"resource create site --group web --type generic_application {PROGRAM}",
+    f"resource create log --group web --type generic_application {PROGRAM}",
+    f"resource create job --group web --type scheduled_job {PROGRAM} --set 'schedule=0 2 * * *'",
+    "resource checkpoint add site /srv/site.conf",
+    "group-set create front --groups web",
+    "fence create pdu --agent fence_twin --node node3=7",
+    "fault-domain create berlin",
+    "node set node1 site=berlin",
+    "group online web",
+)
+
+QUERIES: Final = {
+    "alert history": ("", "group web is not online"),
+    "alert list": ("", "ops@example.org"),
+    "alert show": ("ops", "ops@example.org"),
+    "alert test": ("ops", "ops"),
+    "availability": ("", "web"),
+    "cluster certificate": ("", "none, because the cluster has no address of its own"),
+    "cluster status": ("", "alpha"),
+    "console": ("", "/sign-in?code="),
+    "drill list": ("", "succeeded"),
+    "explain group": ("web", "node1"),
+    "explain node": ("node1", "the node is the coordinator of the cluster"),
+    "explain resource": ("site", "restarts left on this node"),
+    "fault-domain list": ("", "berlin"),
+    "fence list": ("", "off node3: succeeded"),
+    "fence show": ("pdu", "plug 7"),
+    "fence test": ("pdu", "it reports the state of every plug"),
+    "forecast": ("", "node1"),
+    "group list": ("", "web"),
+    "group show": ("web", "site"),
+    "group-set list": ("", "groups starting or online: 1 of 1, plus 20 s"),
+    "group-set show": ("front", "groups starting or online: 1 of 1, plus 20 s"),
+    "history list": ("", "pdu"),
+    "history runs": ("job", "(none)"),
+    "incident list": ("", "node2 failed: power"),
+    "incident show": ("7", "node2 failed: power"),
+    "interface list": ("", "127.0.2.3"),
+    "interface show": ("'node1 - eth1'", "127.0.2.1"),
+    "network list": ("", "3 of 3 up"),
+    "network matrix": ("", "node1 · 0.40 ms, 10% lost lost for 4.2 s"),
+    "network show": ("b", "127.0.2.0/24"),
+    "node list": ("", "node3"),
+    "node show": ("node2", "node2"),
+    "operation list": ("", "no operation is under way"),
+    "properties": ("group web", "priority"),
+    "quorum show": ("", "node1"),
+    "quorum would-hold": ("node2", "node2"),
+    "resource can-depend": ("site log", "site"),
+    "resource checkpoint list": ("site", "/srv/site.conf no not yet"),
+    "resource impact": ("site", "site"),
+    "resource list": ("", "site"),
+    "resource show": ("site", "/bin/true"),
+    "token list": ("", "(none)"),
+    "type list": ("", "generic_application"),
+    "type show": ("generic_application", "command_line"),
+    "user list": ("", "(none)"),
+    "user sessions": ("", "(none)"),
+    "what-if domain-loss": ("berlin", "web"),
+    "what-if drain": ("node1", "web"),
+    "what-if node-loss": ("node1", "web"),
+    "what-if site-loss": ("berlin", "web"),
+}
+"""The arguments of each command, and words of its answer."""
+
+ELSEWHERE: Final = {
+    *("cluster backup", "cluster restore", "cluster upgrade", "diff", "events", "export", "fault-domain export"),
+    *("group dependencies", "resource dependencies", "history diff", "history show", "support-bundle"),
+    *("token create", "user certificate", "validate", "what-if quorum-loss"),
+}
+"""Commands that need files or a special cluster. They have tests of their own."""
+
+
+def test_every_command_that_only_reads_is_tried() -> None:
+    options = {path: {one.name for one in command.params} for path, command in COMMANDS.items()}
+    reading = {path for path, names in options.items() if {"endpoint", "as_json"} <= names and "wait" not in names}
+    assert reading - ELSEWHERE == QUERIES.keys()
+
+
+def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) -> None:
+    world = line.world
+    for change in CHANGES:
+        line.run(*shlex.split(change))
+    call = FenceAttempt(at="2027-01-15T08:00:00Z", device="pdu", action="off", succeeded=True, duration_ms=9, by=1)
+    incident = Incident(id="7", cause="node_lost", node=2, sentence="node2 failed: power", began_s=1.0, duration_ms=9)
+    line.do(world.put((keys.fencing(3), FenceHistory(attempts=(call,))), (f"{keys.INCIDENT}7", incident)))
+    line.do(world.assign("web", 1))
+    line.do(world.report_desired_states("web"))
+    line.do(add_past(world))
+    line.do(add_networks(world))
+    world.agents.plugs = {"7": True}
+    for path, (arguments, expected) in QUERIES.items():
+        words = (*path.split(), *shlex.split(arguments))
+        assert expected in " ".join(line.run(*words).split()), words
+        assert isinstance(json.loads(line.run(*words, "--json")), dict), words
