@@ -3,26 +3,15 @@
 from __future__ import annotations
 
 import json
-from typing import Final
 
 import pytest
+from kit_cases import REDIS_FOLDER, REDIS_FOR_AGENT
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
 from quorate.lab.scenario import PROGRAM
 
 pytestmark = [pytest.mark.root, pytest.mark.soak]
-
-FOLDER: Final = "/var/lib/quorate/redis"
-PREPARE: Final = f"""
-mkdir -p {FOLDER}/data
-printf 'port 6379\\nbind *\\nprotected-mode no\\nappendonly yes\\ndir {FOLDER}/data\\n' > {FOLDER}/redis.conf
-chmod 755 /var/lib/quorate
-chown -R redis {FOLDER}/data
-sync --file-system {FOLDER}
-printf '10.77.1.%s\\n' '1 node1' '2 node2' '3 node3' > /etc/hosts
-printf '%s: files\\n' hosts passwd group > /etc/nsswitch.conf # no name server answers on these machines
-"""
 
 
 def on(cluster: Cluster, node: int, *words: str) -> str:
@@ -45,9 +34,9 @@ def wait_for(cluster: Cluster, *expected: str) -> None:
 def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> None:
     cluster, cli = three_machines, three_machines.scenario.cli
     for node in (1, 2, 3):
-        on(cluster, node, "sh", "-ec", PREPARE)
+        on(cluster, node, "sh", "-ec", REDIS_FOR_AGENT)
     cli(1, "group", "create", "cache", "--preferred", "node1")
-    words = ("--acceptable-loss", "any", "--set", f"config={FOLDER}/redis.conf")
+    words = ("--acceptable-loss", "any", "--set", f"config={REDIS_FOLDER}/redis.conf")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf-replicated:heartbeat:redis", *words)
     cli(1, "group", "online", "cache")
     wait_for(cluster, "primary", "complete", "complete")
@@ -60,7 +49,7 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     cluster.lab.power_off(3)
     wait_for(cluster, "primary", "complete", "node_down")
     cluster.lab.power_on(3, PROGRAM)
-    on(cluster, 3, "sh", "-ec", PREPARE)
+    on(cluster, 3, "sh", "-ec", REDIS_FOR_AGENT)
     wait_for(cluster, "primary", "complete", "complete")
     assert [on(cluster, node, "redis-cli", "get", "a") for node in (1, 2, 3)] == ["1", "1", "1"]
     assert "an OCF agent replicates the changes" in cli(1, "group", "show", "cache")

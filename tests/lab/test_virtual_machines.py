@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from kit_cases import LIBVIRT
 from real_nodes.made_labs import namespaced, quorate_output
 from real_nodes.under_watch import until
 
@@ -43,31 +44,6 @@ DEFINITION = f"""
   </devices>
 </domain>
 """
-
-LIBVIRT = """
-echo libvirt-qemu:x:64055:64055::/:/bin/false >> /etc/passwd
-echo libvirt-qemu:x:64055: >> /etc/group
-echo "$2" >> /etc/hosts
-mkdir -p /etc/libvirt /run/libvirt
-cat > /etc/libvirt/qemu.conf <<END
-user = "root"
-group = "root"
-security_driver = "none"
-stdio_handler = "file"
-cgroup_controllers = []
-namespaces = []
-remember_owner = 0
-END
-cat > /etc/libvirt/libvirtd.conf <<END
-listen_tls = 0
-listen_tcp = 1
-auth_tcp = "none"
-host_uuid = "4c2b3c1e-0000-4000-8000-00000000000$1"
-END
-setsid libvirtd --listen > /run/libvirtd.log 2>&1 &
-until virsh --connect qemu:///system list > /dev/null 2>&1; do sleep 0.1; done
-"""
-"""Configures and starts libvirt on node $1. $2 contains the addresses of the nodes."""
 
 
 def run(lab: Lab, node: int, *words: str) -> str:

@@ -7,12 +7,14 @@ import time
 
 import msgspec
 import pytest
+from kit_cases import BY_TYPE, CASES
 from misbehaving_types import RaisesOnline, WellBehaved
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.resources import (
     BUILT_IN,
+    FAMILIES,
     UnknownType,
     find_type,
     generic_application,
@@ -21,7 +23,6 @@ from quorate.resources import (
     network_name,
 )
 from quorate.resources.generic_application import GenericApplication
-from quorate.resources.generic_script import GenericScript
 from quorate.resources.ip_address import IpAddress
 from quorate.resources.postgresql import manifest as postgresql
 from quorate.resources.redis import manifest as redis
@@ -33,18 +34,18 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, Reso
 from quorate.sdk.testing import ConformanceFailure, check_conformance, run_calls
 
 APPLICATION: dict[str, PropertyValue] = {"CommandLine": "server --port 80", "environment": ["MODE=test"], "user": "web"}
-SCRIPT: dict[str, PropertyValue] = {"script": "/srv/run", "user": "web"}
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
 NOT_GIVEN: dict[str, PropertyValue] = {"subnet_mask": "", "network": "", "interface_wait_ms": 0}
 
 
-@pytest.mark.parametrize(
-    ("kind", "properties"), [(GenericApplication, APPLICATION), (GenericScript, SCRIPT), (IpAddress, ADDRESS)]
-)
-async def test_built_in_types_pass_the_conformance_kit(
-    kind: type[ResourceType], properties: dict[str, PropertyValue]
-) -> None:
-    await check_conformance(kind, properties)
+def test_every_built_in_type_and_family_has_a_case_for_the_kit() -> None:
+    assert CASES.keys() == {*BUILT_IN, *FAMILIES}
+
+
+@pytest.mark.parametrize("name", [name for name, case in BY_TYPE.items() if case.in_memory])
+async def test_built_in_type_passes_the_kit_in_memory(name: str) -> None:
+    """tests/lab/test_built_in_types.py runs all built-in types, also those that the twins cannot judge."""
+    await check_conformance(find_type(name), BY_TYPE[name].properties)
 
 
 async def test_conformance_kit_names_every_failed_check_of_a_type() -> None:

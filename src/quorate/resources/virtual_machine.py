@@ -16,6 +16,7 @@ import contextlib
 import shlex
 from pathlib import Path
 from typing import ClassVar, Final
+from xml.etree import ElementTree as ET
 
 import msgspec
 
@@ -26,6 +27,7 @@ from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.shared_properties import number_property
 from quorate.resources.single_calls import call_alone
 from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed, ResourceType
 
@@ -144,6 +146,11 @@ class VirtualMachine(ResourceType):
                 await self._require("resume", domain)
                 return
             await self.terminate()  # its memory is older than its disks
+        if (defined := await in_thread(_name_in, settings.definition)) not in ("", domain):
+            # libvirt would create this other machine, and nothing would end it.
+            raise CannotComeOnlineHere(
+                f"{settings.definition} describes the machine {defined}; set domain={defined}, or another definition"
+            )
         await self._wait_until_forgotten(domain)
         self._created = domain
         await self._require("create", settings.definition, "--paused")
@@ -271,6 +278,14 @@ class VirtualMachine(ResourceType):
             return await call_alone(self.context, program, limit_ms)
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install the Debian package libvirt-clients") from problem
+
+
+def _name_in(definition: str) -> str:
+    """Return the name of the machine in a definition; "" if it cannot be read. Then libvirt gives the reason."""
+    try:
+        return ET.parse(definition).findtext("name", "")  # noqa: S314 - only root can change this file
+    except (OSError, ET.ParseError, ValueError, LookupError):
+        return ""
 
 
 def _mark(assignment: int) -> str:

@@ -248,7 +248,12 @@ async def _add_checks(kind: type[ResourceType], properties: Mapping[str, Propert
         "open online lose is_alive",
         lambda o: o.answer is False or isinstance(o.problem, ResourceFailed),
     )
-    await expect("a loss is reported at once", World(), "open online lose", lambda o: bool(o.failures or o.suspicions))
+    if once.mounts and not (once.programs or once.addresses or once.units):  # no facility reports the loss of a mount
+        await expect("looks_alive detects a loss", World(), "open online lose looks_alive", lambda o: o.answer is False)
+    else:
+        await expect(
+            "a loss is reported at once", World(), "open online lose", lambda o: bool(o.failures or o.suspicions)
+        )
     await expect(
         "terminate works after a loss",
         World(),

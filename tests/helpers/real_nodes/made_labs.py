@@ -67,6 +67,13 @@ def with_systemd(name: str, nodes: int) -> Iterator[Lab]:
 
 
 @contextlib.contextmanager
+def machine_alone(name: str, *, systemd: bool) -> Iterator[Lab]:
+    """Prepare one machine in namespaces, without a cluster. Needs root."""
+    with _folder():
+        yield Lab.make(name, 1, PROFILE, namespaces=True, systemd=systemd)
+
+
+@contextlib.contextmanager
 def on_loopback(name: str, nodes: int, profile: str = PROFILE, *, console: bool = False) -> Iterator[Lab]:
     """Prepare machines on loopback, without a cluster."""
     with _folder():

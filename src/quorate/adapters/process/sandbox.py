@@ -191,7 +191,7 @@ async def open_sandbox(helper: Helper, request: OpenSandbox, make: Callable[[Hel
     try:
         return await asyncio.shield(opening)
     except asyncio.CancelledError:
-        opening.add_done_callback(lambda done: None if done.exception() else done.result().kill())
+        opening.add_done_callback(lambda done: None if done.cancelled() or done.exception() else done.result().kill())
         raise
 
 

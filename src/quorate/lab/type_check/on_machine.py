@@ -43,15 +43,18 @@ def check_on_machine(
         if file is not None:
             shutil.copyfile(file, lab.folder / SHARED_FOLDER / file.name)
             target = f"{SHARED_POINT}/{file.name}"
-        return tuple(_results(lab, target, properties, say))
+        return tuple(run_trial_on(lab, target, properties, say))
     finally:
         clear(lab.folder)
 
 
-def _results(
+def run_trial_on(
     lab: Lab, target: str, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> Iterator[TypeCheck]:
-    """Return the result of each check. If the type ends the process, the rule of this moment is broken."""
+    """Check a type on the first machine of a lab, and return the result of each check.
+
+    `target` is the name or the file of the type. If the type ends the process, the rule of this moment is broken.
+    """
     machine, rule = lab.machine(1), "the type can be loaded"
     with subprocess.Popen(
         lab.backend.command(machine, python_module("quorate.lab.type_check.trial", target)),

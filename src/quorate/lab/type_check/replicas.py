@@ -146,6 +146,11 @@ class Clients:
             acknowledged = set(self.acknowledged)
         return acknowledged - self._read(READY_LIMIT_S)
 
+    def forget(self, numbers: set[int]) -> None:
+        """Do not look for these numbers again."""
+        with self._changed:
+            self.acknowledged -= numbers
+
 
 class ReplicaTrial:
     """Lets a replicated group fail. Each kind of failure is a context, and its end repairs everything."""
@@ -295,49 +300,68 @@ def check_replicas(
             script = 'install -D --mode=644 "$1" "$2" && sync --file-system "$2"'
             words = ("sh", "-c", script, "sh", str(file), f"/etc/quorate/types/{manifest.name}.py")
             backends.run(lab.backend, machine, words, capture=True).check_returncode()
-        address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
-        # After a complete stop, the group must not wait for a node that the check has switched off (decision 0083).
-        scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
-        scenario.cli(1, "group", "create", GROUP)
-        scenario.cli(1, "resource", "create", "address", "--group", GROUP, *address)
-        scenario.cli(1, "resource", "create", "replicas", "--group", GROUP, "--type", manifest.name, *options)
-        scenario.cli(1, "group", "online", GROUP, "--wait")
+        create_group(scenario, manifest, options)
         clients = Clients(lab, commands, ADDRESS)
         say("trying the commands of the clients")
         clients.try_commands()
         with clients:
             trial = ReplicaTrial(scenario, GROUP, random.Random(seed))
-            return let_fail(trial, clients, rounds, say)
+            return let_fail(trial, clients, rounds, say, may_lose=not manifest.keeps_acknowledged_changes)
     finally:
         clear(lab.folder)
 
 
-def let_fail(trial: ReplicaTrial, clients: Clients, rounds: int, say: Callable[[str], None]) -> tuple[TypeCheck, ...]:
-    """Let the group fail `rounds` times while clients write, but stop after the first loss.
+def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:
+    """Create the group with its address and the replicas, and bring it online. Raise LabError."""
+    address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
+    # After a complete stop, the group must not wait for a node that the check has switched off (decision 0083).
+    scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
+    scenario.cli(1, "group", "create", GROUP)
+    scenario.cli(1, "resource", "create", "address", "--group", GROUP, *address)
+    loss = () if manifest.keeps_acknowledged_changes else ("--acceptable-loss", "any")
+    scenario.cli(1, "resource", "create", "replicas", "--group", GROUP, "--type", manifest.name, *loss, *options)
+    scenario.cli(1, "group", "online", GROUP, "--wait")
 
-    Return one result for each kind of failure.
+
+def let_fail(
+    trial: ReplicaTrial, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
+) -> tuple[TypeCheck, ...]:
+    """Let the group fail `rounds` times while clients write, but stop after the first fault.
+
+    Return one result for each kind of failure. With `may_lose`, the loss of acknowledged changes is only advice.
     """
-    faults: dict[str, str] = {}
+    results: dict[str, TypeCheck] = {}
     kinds = itertools.cycle(trial.failures.items())
     for number, (kind, failure) in enumerate(itertools.islice(kinds, rounds), start=1):
         say(f"{number} of {rounds}: {kind}")
         try:
-            faults[kind] = _fault(trial, failure, clients)
+            fault = _outage(trial, failure, clients)
+            loss = "" if fault else _loss(clients)
         except LabError as problem:
-            faults[kind] = str(problem)
-        if faults[kind]:
+            fault, loss = str(problem), ""
+        result = TypeCheck(rule=f"nothing is lost if {kind}", fault=fault or loss, advice=may_lose and bool(loss))
+        if result.fault or kind not in results:
+            results[kind] = result
+        if result.fault and not result.advice:
             break
-    return tuple(TypeCheck(rule=f"nothing is lost if {kind}", fault=fault) for kind, fault in faults.items())
+    return tuple(results.values())
 
 
-def _fault(
+def _outage(
     trial: ReplicaTrial, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: Clients
 ) -> str:
-    """Let the group fail in one way. Return what went wrong for the clients. Raise LabError."""
+    """Let the group fail in one way. Return why clients cannot write again, or an empty text. Raise LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():
             return f"clients could not write within {READY_LIMIT_S:.0f} s ({trial.explain()})"
+    return ""
+
+
+def _loss(clients: Clients) -> str:
+    """Return which acknowledged changes were lost since the last call, or an empty text. Raise LabError."""
     if lost := clients.lost():
-        return f"{len(lost)} of {len(clients.acknowledged)} acknowledged changes are missing, for example {min(lost)}"
+        words = f"{len(lost)} of {len(clients.acknowledged)} acknowledged changes are missing, for example {min(lost)}"
+        clients.forget(lost)
+        return words
     return ""

@@ -35,7 +35,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck
 from quorate.sdk.facilities import FacilityError
-from quorate.sdk.resource_type import ResourceProblem, ResourceType
+from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceType
 from quorate.sdk.testing import Blocked, end_if_blocked
 
 CALL_LIMIT_S: Final = 60.0
@@ -103,13 +103,13 @@ class Trial:
         if found := await self._call(resource, "probe"):
             raise Broken(f"probe found something before the start: {found}", "let probe look only at this resource")
         await self._require_nothing("after open and probe", "let open and probe start nothing")
-        if await self._call(resource, "is_alive"):
+        if await self._is_alive(resource):
             raise Broken("is_alive returned True before the start", "let is_alive look only at this resource")
         began_s = time.monotonic()
         await self._come_online(resource)
         self._start_s = time.monotonic() - began_s
         await self._call(resource, "offline")
-        if await self._call(resource, "is_alive"):
+        if await self._is_alive(resource):
             raise Broken("is_alive returned True after offline", "let is_alive look only at this resource")
         await self._require_nothing("after offline", "let offline remove everything that online makes")
 
@@ -134,7 +134,7 @@ class Trial:
             context = resource.context
             assert isinstance(context, LabContext)
             is_reported = await _until(lambda: bool(context.failures or context.suspicions))
-            if not is_reported and await self._call(resource, "is_alive"):
+            if not is_reported and await self._is_alive(resource):
                 remedy = "report the end with context.report_failure, or let is_alive return False"
                 raise Broken("is_alive returned True after all programs had been killed", remedy)
 
@@ -202,8 +202,11 @@ class Trial:
         except Broken:
             await self._call(resource, "terminate")
         else:
-            remedy = "start programs with context.processes, and do not catch its errors"
-            raise Broken("online succeeded although the node had no lease", remedy)
+            # Some resources start their programs later, as a scheduled job does. They work with nothing on the machine.
+            if await self._left() or not await self._is_alive(resource):
+                remedy = "start programs with context.processes, and do not catch its errors"
+                raise Broken("online succeeded although the node had no lease", remedy)
+            await self._call(resource, "terminate")
         await self._require_nothing("after a start without a lease", "start programs with context.processes")
 
     async def needs_its_proof(self) -> None:
@@ -273,6 +276,15 @@ class Trial:
         except Exception as problem:
             raise Broken(f"{method} raised {problem!r}") from problem
 
+    async def _is_alive(self, resource: ResourceType) -> bool:
+        """Return the answer of `is_alive`. A type may say no with ResourceFailed, to give a reason."""
+        try:
+            return bool(await self._call(resource, "is_alive"))
+        except Broken as broken:
+            if isinstance(broken.__cause__, ResourceFailed):
+                return False
+            raise
+
     async def _come_online(self, resource: ResourceType) -> None:
         await self._call(resource, "online")
         for check in ("looks_alive", "is_alive"):
@@ -292,6 +304,7 @@ class Trial:
     async def _kill_all(self) -> None:
         """End everything that the facilities have made, as the sentinel does if a resource host ends."""
         if self._context is not None:
+            self._context.has_lease = False  # the tasks of the type would end with its host, so they may start nothing
             await self._context.processes.end_all()
             await self._context.units.end_all()
             await self._context.mounts.end_all()

@@ -1,0 +1,118 @@
+"""Every built-in type, and one type of each family, passes the checks of `quorate type check --lab`."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import random
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from kit_cases import BY_TYPE, DISK, Case
+from real_nodes.host_under_test import require_root
+from real_nodes.made_labs import machine_alone, namespaced
+
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import FOLDER_ENVIRONMENT, Machine
+from quorate.lab.scenario import PROGRAM
+from quorate.lab.type_check.on_machine import run_trial_on
+from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, ReplicaTrial, create_group, let_fail
+from quorate.resources import find_manifest
+from quorate.runtime.overriding import override
+
+pytestmark = [pytest.mark.root, pytest.mark.soak]
+
+SINGLE = [name for name, case in BY_TYPE.items() if case.clients is None]
+REPLICATED = [name for name, case in BY_TYPE.items() if case.clients is not None and not case.preparation]
+PREPARED_REPLICAS = [name for name in BY_TYPE if name not in (*SINGLE, *REPLICATED)]
+
+
+def prepare(lab: Lab, machine: Machine, commands: str) -> None:
+    done = backends.run(lab.backend, machine, ("sh", "-ec", commands), limit_s=120.0, capture=True)
+    assert done.returncode == 0, done.stderr
+
+
+@contextlib.contextmanager
+def empty_disk(image: Path) -> Iterator[str]:
+    with image.open("wb") as file:
+        file.truncate(32 << 20)
+    device = subprocess.run(("losetup", "--find", "--show", image), check=True, capture_output=True, text=True)
+    try:
+        yield device.stdout.strip()
+    finally:
+        subprocess.run(("losetup", "--detach", device.stdout.strip()), check=True)
+
+
+@pytest.mark.parametrize("name", SINGLE)
+def test_built_in_type_passes_the_kit_on_a_machine(name: str, tmp_path: Path) -> None:
+    require_root()
+    case, needs_systemd = BY_TYPE[name], "unit" in find_manifest(name).handle_kinds
+    with empty_disk(tmp_path / "image") as disk, machine_alone("kit", systemd=needs_systemd) as lab:
+        prepare(lab, lab.machine(1), f"ln -s {disk} {DISK}\n{case.preparation}")
+        checks = list(run_trial_on(lab, name, case.properties, print))
+    print(*checks, sep="\n")
+    assert [check for check in checks if check.fault and not check.advice] == []
+    assert len(checks) > 4, "it has started"
+
+
+def options_of(name: str, folder: Path) -> list[str]:
+    """Return the options that set the properties of a case."""
+    options: list[str] = []
+    for key, value in BY_TYPE[name].properties.items():
+        definition = find_manifest(name).find(key)
+        assert definition is not None
+        if definition.secret:
+            (folder / key).write_text(str(value))
+        options += ("--secret-file", f"{key}={folder / key}") if definition.secret else ("--set", f"{key}={value}")
+    return options
+
+
+@pytest.mark.parametrize("name", REPLICATED)
+def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    require_root()
+    monkeypatch.delenv(FOLDER_ENVIRONMENT, raising=False)
+    clients = BY_TYPE[name].clients
+    assert clients is not None
+    words = ("type", "check", name, "--lab", "--json", "--write", clients.write, "--read", clients.read)
+    done = subprocess.run((*PROGRAM, *words, *options_of(name, tmp_path)), capture_output=True, text=True, check=False)
+    print(done.stdout)
+    assert done.returncode == 0, done.stderr
+    assert len(json.loads(done.stdout)["checks"]) == 8
+
+
+class PreparedTrial(ReplicaTrial):
+    """Prepares the machines before each failure, because they forget their system folders when they lose power."""
+
+    case: Case
+
+    def prepare_all(self) -> None:
+        for machine in self._lab.plan.node_machines:
+            prepare(self._lab, machine, self.case.preparation)
+
+    @override
+    def wait_for_replicas(self) -> None:
+        self.prepare_all()
+        super().wait_for_replicas()
+
+
+@pytest.mark.parametrize("name", PREPARED_REPLICAS)
+def test_replicas_that_need_prepared_machines_pass_the_kit(name: str, tmp_path: Path) -> None:
+    """Without the last two kinds of failure: there, a machine that has just lost power must serve the clients."""
+    case = BY_TYPE[name]
+    assert case.clients is not None
+    with namespaced("kit") as scenario:
+        trial = PreparedTrial(scenario, GROUP, random.Random(1))
+        trial.case = case
+        trial.prepare_all()
+        manifest = find_manifest(name)
+        create_group(scenario, manifest, options_of(name, tmp_path))
+        with Clients(scenario.lab, case.clients, ADDRESS) as clients:
+            checks = let_fail(trial, clients, 6, print, may_lose=not manifest.keeps_acknowledged_changes)
+    print(*checks, sep="\n")
+    assert [check for check in checks if check.fault and not check.advice] == []
+    assert len(checks) == 6
