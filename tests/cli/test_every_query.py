@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from typing import Final
 
@@ -14,6 +15,7 @@ from in_memory.lossy_networks import add_networks
 from quorate.model import keys
 from quorate.model.fencing import FenceAttempt, FenceHistory
 from quorate.model.incident import Incident
+from quorate.model.quorum.configuration import QuorumSpec
 
 PROGRAM: Final = "--set command_line=/bin/true --set user=root"
 CHANGES: Final = (
@@ -79,6 +81,7 @@ QUERIES: Final = {
     "what-if domain-loss": ("berlin", "web"),
     "what-if drain": ("node1", "web"),
     "what-if node-loss": ("node1", "web"),
+    "what-if quorum-loss": ("", "nothing was changed"),
     "what-if site-loss": ("berlin", "web"),
 }
 """The arguments of each command, and words of its answer."""
@@ -86,7 +89,7 @@ QUERIES: Final = {
 ELSEWHERE: Final = {
     *("cluster backup", "cluster restore", "cluster upgrade", "diff", "events", "export", "fault-domain export"),
     *("group dependencies", "resource dependencies", "history diff", "history show", "support-bundle"),
-    *("token create", "user certificate", "validate", "what-if quorum-loss"),
+    *("token create", "user certificate", "validate"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""
 
@@ -108,8 +111,35 @@ def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) ->
     line.do(world.report_desired_states("web"))
     line.do(add_past(world))
     line.do(add_networks(world))
+    line.do(world.put((keys.SPEC_QUORUM, QuorumSpec(model="light_witness", kind="share", path="/mnt/a"))))
     world.agents.plugs = {"7": True}
     for path, (arguments, expected) in QUERIES.items():
         words = (*path.split(), *shlex.split(arguments))
         assert expected in " ".join(line.run(*words).split()), words
         assert isinstance(json.loads(line.run(*words, "--json")), dict), words
+
+
+def test_type_check_shows_a_line_for_each_rule(line: CommandLine) -> None:
+    shown = line.run("type", "check", "generic_application", *PROGRAM.split())
+    assert "nothing is left after terminate ok -" in " ".join(shown.split())
+    assert re.search(r"generic_application: (\d+) of \1 checks passed", shown)
+
+
+def test_operation_that_is_under_way_is_listed_with_its_target(line: CommandLine) -> None:
+    for change in CHANGES:
+        line.run(*shlex.split(change))
+    line.do(line.world.assign("web", 1))
+    line.do(line.world.report_desired_states("web"))
+    line.run("group", "move", "web", "--to", "node2")
+    assert "move group web to node2" in line.run("operation", "list")
+
+
+def test_drain_that_cannot_finish_names_the_group_and_what_keeps_it(line: CommandLine) -> None:
+    line.run("group", "create", "web")
+    line.run(*shlex.split(CHANGES[1]), "--possible-owner", "node1")
+    line.run("group", "online", "web")
+    line.do(line.world.assign("web", 1))
+    line.do(line.world.report_desired_states("web"))
+    told = line.run("node", "drain", "node1", "--wait", status=1)
+    assert "group_cannot_leave" in told
+    assert "node2 is not a possible owner of resource site" in told

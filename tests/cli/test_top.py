@@ -219,3 +219,20 @@ def test_no_other_command_loads_textual() -> None:
 def test_command_refuses_to_run_without_a_terminal(line: CommandLine) -> None:
     assert "quorate cluster status" in line.run("top", status=2)
     assert "--json" in line.run("top", "--json", status=2)
+
+
+async def test_keys_jump_through_the_list_and_show_their_own_help(line: CommandLine) -> None:
+    async with person(line) as ann:
+        for key, selected in (
+            ("end", "web"),
+            ("home", "node1"),
+            ("tab", "db"),
+            ("pageup", "node1"),
+            ("pagedown", "web"),
+        ):
+            await ann.pilot.press(key)
+            await ann.sees(f"▸ {selected} ")
+        await ann.pilot.press("question_mark")
+        await ann.sees("select a row (also j and k)")
+        await ann.pilot.press("escape")
+        await ann.sees("▸ web ")

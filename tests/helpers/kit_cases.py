@@ -67,6 +67,7 @@ def _redis_clients(command: str) -> ClientCommands:
 
 
 REDIS_FOLDER: Final = "/var/lib/quorate/redis"
+FOLDER_FOR_REDIS: Final = f"chmod 755 /var/lib/quorate; install -d -o redis {REDIS_FOLDER}; sync -f {REDIS_FOLDER}"
 REDIS_FOR_AGENT: Final = f"""
 mkdir -p {REDIS_FOLDER}/data
 cd {REDIS_FOLDER}
@@ -141,6 +142,7 @@ CASES: Final = {
     ),
     "redis": Case(
         properties={"password": PASSWORD, "data_folder": f"{REDIS_FOLDER}/data"},
+        preparation=FOLDER_FOR_REDIS,
         clients=_redis_clients(f"env REDISCLI_AUTH={PASSWORD} {REDIS}"),
     ),
     "systemd:": Case(

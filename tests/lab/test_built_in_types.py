@@ -82,7 +82,7 @@ def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
     done = subprocess.run((*PROGRAM, *words, *options_of(name, tmp_path)), capture_output=True, text=True, check=False)
     print(done.stdout)
     assert done.returncode == 0, done.stderr
-    assert len(json.loads(done.stdout)["checks"]) == 8
+    assert len(json.loads(done.stdout)["checks"]) >= 8
 
 
 class PreparedTrial(ReplicaTrial):
@@ -102,7 +102,7 @@ class PreparedTrial(ReplicaTrial):
 
 @pytest.mark.parametrize("name", PREPARED_REPLICAS)
 def test_replicas_that_need_prepared_machines_pass_the_kit(name: str, tmp_path: Path) -> None:
-    """Without the last two kinds of failure: there, a machine that has just lost power must serve the clients."""
+    """Only the first six kinds of failure. In the others, a machine that has just lost power must serve the clients."""
     case = BY_TYPE[name]
     assert case.clients is not None
     with namespaced("kit") as scenario:

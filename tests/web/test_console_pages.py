@@ -19,7 +19,7 @@ from quorate.control.queries.objects import show_group
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.enrolment import AuditRecord
-from quorate.model.incident import Incident
+from quorate.model.incident import Incident, IncidentGroup, PhaseDurations
 from quorate.model.membership import MemberRecord
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.replication import DurabilityRecord, ReplicaFact, ReplicationRecord, Setting
@@ -361,3 +361,26 @@ async def test_page_of_networks_shows_each_path_and_explains_the_worst_one(brows
     chosen = (await browser.http.get("/networks", params={"from": "node2", "to": "node1", "over": "a"})).text
     assert "0 of the last 50 heartbeats did not arrive" in chosen
     assert "All is well." in chosen
+
+
+async def test_page_of_an_incident_draws_the_phases_of_each_group_to_scale(browser: Browser) -> None:
+    phases = PhaseDurations(detect_ms=700, start_ms=1400)
+    web = IncidentGroup(
+        id=browser.world.group_id("web"), name="web", former=2, owner=1, outcome="online", durations=phases
+    )
+    incident = Incident(id="7", cause="node_lost", node=2, sentence="node2 failed", began_s=1.0, duration_ms=2100)
+    await browser.world.put((f"{keys.INCIDENT}7", replace(incident, groups=(web,))))
+    await browser.person("ann", "viewer")
+    await browser.sign_in("ann")
+    bars = re.findall(
+        r'<rect class="p-\w+" x="([\d.]+)%" width="([\d.]+)%"', (await browser.http.get("/incidents/7")).text
+    )
+    assert [bar for bar in bars if bar[1] != "0.00"] == [("0.00", "10.00"), ("10.00", "20.00")], "the scale has 7 s"
+
+
+async def test_console_lists_its_keys_and_refuses_an_unknown_action(browser: Browser) -> None:
+    await browser.person("ann", "operator")
+    await browser.sign_in("ann")
+    assert "<kbd>" in (await browser.http.get("/keys")).text.partition("<main")[2]
+    unknown = await browser.http.get("/groups/web/juggle")
+    assert (unknown.status_code, "no such page: /groups/web/juggle" in unknown.text) == (404, True)

@@ -141,8 +141,9 @@ class VirtualMachine(ResourceType):
         domain = settings.domain
         if await self._state(domain):
             mark = await self._read_mark(domain)
-            await self._hold(domain)
-            if _mark(self.context.token - 1) in mark:
+            with contextlib.suppress(ResourceFailed, HoldRefused):  # libvirt lists a killed machine for a moment
+                await self._hold(domain)
+            if self._process is not None and _mark(self.context.token - 1) in mark:
                 await self._require("resume", domain)
                 return
             await self.terminate()  # its memory is older than its disks

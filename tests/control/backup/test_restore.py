@@ -493,3 +493,14 @@ async def test_backup_without_the_content_of_checkpoints_can_be_restored(world: 
     assert "checkpoint_not_kept" in {problem.code for problem in done.problems}
     assert world.view.resources["r"].record == spec
     assert ("r", "c") not in world.view.checkpoints
+
+
+async def test_restore_removes_a_newer_group_with_its_assignment_and_its_reports(world: NodeInMemory) -> None:
+    archive = await kept(world)
+    await make(world, "new")
+    group = world.group_id("new")
+    await world.assign("new", 2)
+    await world.report_desired_states("new")
+    await put_back(world, archive, force=True)
+    left = await world.store.read(prefixes=(keys.ASSIGNMENT, keys.FACT, keys.SPEC_GROUP, keys.INTENT_GROUP))
+    assert [item.key for item in left.items if group in item.key] == []

@@ -329,3 +329,12 @@ async def test_second_resource_is_refused_if_its_type_allows_only_one_instance(w
     await run(
         world, lambda v, o: resource_writing.create_resource(v, lone, replace(o, types=single))
     )  # the first in its group
+
+
+async def test_resource_that_changes_its_group_leaves_no_desired_state_behind(world: NodeInMemory) -> None:
+    await run(world, lambda v, o: groups.group_online(v, "web", o))
+    await run(world, lambda v, o: resources.resource_offline(v, "c", o))
+    await world.report_desired_states("web")
+    assert world.view.intent(world.group_id("web")).own_states
+    await run(world, regroup(world, "c", "mail"))
+    assert not world.view.intent(world.group_id("web")).own_states

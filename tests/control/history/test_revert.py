@@ -19,6 +19,7 @@ from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
+from quorate.control.groups.move_resource import move_to_group
 from quorate.control.history.past_changes import read_history, show_change, show_difference
 from quorate.control.history.revert import revert_change
 from quorate.control.nodes import properties as node_properties
@@ -34,7 +35,7 @@ from quorate.schema.fencing import FenceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.quorum import QuorumRequest
-from quorate.schema.resources import NewResource, ResourceChange
+from quorate.schema.resources import MoveResourceRequest, NewResource, ResourceChange
 
 
 async def run(world: NodeInMemory, command: Command, author: str = "ann") -> ChangeResult:
@@ -317,3 +318,25 @@ async def test_revert_restores_a_changed_or_deleted_receiver_of_alerts(world: No
     await run(world, lambda v, o: alerts.delete_receiver(v, "ops", o))
     await revert(world, await newest(world))
     assert world.view.alert_receivers["ops"].record == receiver
+
+
+async def test_revert_restores_names_the_group_of_a_resource_and_a_fence_device(world: NodeInMemory) -> None:
+    await make_group(world)
+    await run(world, lambda v, o: groups.create_group(v, NewGroup(name="other"), o))
+    await run(
+        world,
+        lambda v, o: fencing.create_device(
+            v, NewFenceDevice(name="pdu", agent="fence_apc", plugs={"node2": "1"}), True, o
+        ),
+    )
+    before, device = specs(world), world.view.fence_devices["pdu"].record
+    commands: tuple[Command, ...] = (
+        lambda v, o: groups.rename_group(v, "web", NewName(name="shop"), o),
+        lambda v, o: resources.rename_resource(v, "site", NewName(name="page"), o),
+        lambda v, o: move_to_group(v, "site", MoveResourceRequest(group="other"), o),
+        lambda v, o: fencing.delete_device(v, "pdu", o),
+    )
+    for command in commands:
+        assert (await run(world, command)).changed
+        await revert(world, await newest(world))
+        assert (specs(world), world.view.fence_devices["pdu"].record) == (before, device)

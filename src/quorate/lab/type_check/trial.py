@@ -253,6 +253,7 @@ class Trial:
     async def _new(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
         """Return a new instance of the type, as a new resource host would make it."""
         if self._context is not None:
+            self._context.has_lease = False
             self._context.address_table.close()
             self._context.socket.close()
         self._context = LabContext(properties or self._properties, self._secrets, self._launcher)

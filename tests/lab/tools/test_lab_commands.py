@@ -1,0 +1,39 @@
+"""The commands `quorate lab` that cause failures, on a machine without a cluster."""
+
+from __future__ import annotations
+
+import pytest
+from click.testing import CliRunner
+from real_nodes.host_under_test import require_root
+from real_nodes.made_labs import machine_alone
+
+from quorate.cli.main import main
+from quorate.lab import backends
+from quorate.lab.plan import SHARED_POINT
+
+pytestmark = pytest.mark.root
+
+
+def command(*words: str) -> None:
+    done = CliRunner().invoke(main, ("lab", *words, "--name", "commands"), catch_exceptions=False)
+    assert done.exit_code == 0, done.output
+
+
+def test_each_failure_that_a_command_causes_is_ended_by_its_opposite() -> None:
+    require_root()
+    with machine_alone("commands", systemd=False) as lab:
+        backend, machine = lab.backend, lab.machine(1)
+
+        def has_storage() -> bool:
+            return backends.run(backend, machine, ("mountpoint", SHARED_POINT), capture=True).returncode == 0
+
+        for failure, opposite, has_failed in (
+            ("cut 1 client --one-way", "heal", lambda: {cut.sender for cut in backend.cuts()} == {machine.name}),
+            ("freeze 1", "unfreeze 1", lambda: backend.is_frozen(machine)),
+            ("storage 1 away", "storage 1 back", lambda: not has_storage()),
+            ("power-off 1", "power-on 1 --bare", lambda: not backend.is_on(machine)),
+        ):
+            command(*failure.split())
+            assert has_failed(), failure
+            command(*opposite.split())
+            assert not has_failed(), opposite
