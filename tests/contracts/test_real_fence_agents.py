@@ -49,7 +49,7 @@ class Controller(HTTPServer):
 
 
 class Request(BaseHTTPRequestHandler):
-    server: Controller
+    server: Controller  # type: ignore[mutable-override]
 
     def do_GET(self) -> None:
         actions = {"#ComputerSystem.Reset": {"target": f"{SYSTEM}/Actions/ComputerSystem.Reset"}}

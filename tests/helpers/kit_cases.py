@@ -154,7 +154,8 @@ CASES: Final = {
     "ocf-replicated:": Case(
         member="heartbeat:redis",
         properties={"config": f"{REDIS_FOLDER}/redis.conf"},
-        preparation=REDIS_FOR_AGENT,
+        # With an append-only file, Redis did not start again after a power loss during writes.
+        preparation=REDIS_FOR_AGENT.replace("appendonly yes", "appendonly no"),
         clients=_redis_clients(REDIS),
     ),
 }
