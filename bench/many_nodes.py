@@ -96,9 +96,9 @@ def main() -> None:
     size = f"{options.nodes} nodes [{options.profile}]"
     report(f"work of the coordinator per heartbeat round, {size}", a_round_ms, "ms", 5)
     victim = max(number for number in world.nodes if number != leader)
-    world.power_off(world.nodes[victim])
+    world.nodes[victim].power_off()
     report(f"a silent node is declared down, {size}", until(world, settled(world, victim)), "simulated s", 2)
-    world.power_on(world.nodes[victim])
+    world.nodes[victim].power_on()
     back_s = until(world, settled(world, victim))
     report(f"a node is admitted again, {size}", back_s, "simulated s", 2, note="with its own start")
 

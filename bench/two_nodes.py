@@ -87,7 +87,7 @@ def simulated(profile: str, runs: int, *, storage: str, lock_held_s: float = 0.0
             continue  # the group is on the other node, so it has no outage
         assert world.storage is not None
         start = world.storage.holder
-        world.power_off(owner)
+        owner.power_off()
         if lock_held_s:
             world.storage.holder = start
             world.at(world.now + lock_held_s, lambda world=world, n=victim: world.storage.drop(n))  # type: ignore[misc]

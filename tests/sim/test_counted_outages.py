@@ -15,7 +15,7 @@ CUT_S, HEALED_S = 20.0, 26.0
 def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_node_takes_over() -> None:
     world = World(Options(seed=1, nodes=3, quiet_after_s=60.0, end_s=90.0))
     world.run(10.0)
-    world.power_off(world.nodes[3])
+    world.nodes[3].power_off()
     world.run(CUT_S)
     for node in world.nodes:
         world.media.keep_out(node, HEALED_S)

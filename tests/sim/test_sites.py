@@ -71,7 +71,7 @@ def test_dead_coordinator_is_declared_down_within_the_bound_of_its_own_site(seed
     made = world(seed, (1, 2, 2, 1, 2))
     leads = coordinator(made)
     made.troubles.affect([leads])
-    made.power_off(made.nodes[leads])
+    made.nodes[leads].power_off()
     bound_s = made.options.timings.takeover_bound_s + 0.3
     made.run(until=BEGIN_S + bound_s)
     sites = made.options.sites

@@ -29,12 +29,12 @@ def test_record_has_the_time_of_the_loss_and_of_the_return_but_not_of_a_short_si
     world.run(15.0)
     assert world.counts[5, "record suspicion"] > suspected
     assert (member(world, node).state, member(world, node).at_s) == ("up", up_since_s)
-    world.power_off(world.nodes[node])
+    world.nodes[node].power_off()
     world.run(25.0)
     down = member(world, node)
     assert down.state == "down"
     assert 15.0 < down.at_s < 15.0 + DECLARED_WITHIN_S
-    world.power_on(world.nodes[node])
+    world.nodes[node].power_on()
     world.run(40.0)
     assert member(world, node).state == "up"
     assert member(world, node).at_s > 25.0

@@ -64,11 +64,11 @@ def test_majority_returns_when_the_voters_that_the_status_names_are_started() ->
     for node in (2, 3):
         leave(world, node)
         world.run(world.now + 3.0)
-        world.power_off(world.nodes[node])
+        world.nodes[node].power_off()
     world.run(world.now + 3.0)
     assert look.remedies()["store_without_majority"].startswith("start nodes node2, node3; ")
     for node in (2, 3):
-        world.power_on(world.nodes[node])
+        world.nodes[node].power_on()
     world.run(world.now + 10.0)
     assert not {"store_without_majority", "no_coordinator"} & look.remedies().keys()
     assert world.whole()
@@ -89,16 +89,16 @@ def test_member_with_an_older_disk_comes_back_when_all_other_voters_are_started(
     world = look.world
     world.run(10.0)
     for node in world.nodes.values():
-        world.power_off(node)
+        node.power_off()
     world.nodes[1].disk.put_back(0.5)
     world.run(world.now + 3.0)
     for number in (1, 2):
-        world.power_on(world.nodes[number])
+        world.nodes[number].power_on()
     world.run(world.now + 8.0)
     assert [node.disk.runs for node in world.nodes.values()] == [False, True, False]
     (told,) = look.store_problems()
     assert (told.code, told.remedy.partition(";")[0]) == ("store_member_older", "start all other voters")
-    world.power_on(world.nodes[3])
+    world.nodes[3].power_on()
     world.run(world.now + 10.0)
     assert world.nodes[1].disk.runs
     assert world.whole()

@@ -8,12 +8,9 @@ must not end any resource.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from quorate.core.authority.timings import Timings
-
-if TYPE_CHECKING:
-    from simulator.node import SimNode
+from simulator.timeline import Timeline
 
 RECOVERY_FACTOR = 4.0
 """For how many takeover bounds after the end of a fault nodes may still end resources because of it."""
@@ -29,8 +26,8 @@ ROOM_S = 0.1
 class Troubles:
     """Records the faults that affect the nodes of one simulated cluster."""
 
-    def __init__(self, numbers: Iterable[int], timings: Timings) -> None:
-        self.now = 0.0
+    def __init__(self, timeline: Timeline, numbers: Iterable[int], timings: Timings) -> None:
+        self._timeline = timeline
         self._timings = timings
         self._affected_until = dict.fromkeys(numbers, 0.0)
         self._interrupted_until = dict.fromkeys(self._affected_until, 0.0)
@@ -41,46 +38,43 @@ class Troubles:
 
     def affect(self, nodes: Iterable[int], for_s: float = 0.0) -> None:
         """Record that a fault may cost the nodes in `nodes` their resources, until some time after its end."""
-        until = self.now + for_s + RECOVERY_FACTOR * self._timings.takeover_bound_s
+        until = self._timeline.now + for_s + RECOVERY_FACTOR * self._timings.takeover_bound_s
         for n in nodes:
             self._affected_until[n] = max(self._affected_until[n], until)
 
     def interrupt(self, node: int, for_s: float = 0.0) -> None:
         """Record that the node cannot reach the database, or that its sentinel does not get the answers."""
-        self._interrupted_until[node] = max(self._interrupted_until[node], self.now + for_s)
+        self._interrupted_until[node] = max(self._interrupted_until[node], self._timeline.now + for_s)
 
     def cut(self, nodes: Iterable[int]) -> None:
         """Record that the nodes in `nodes` do not hear all other nodes, or are not heard by all other nodes."""
         for n in nodes:
-            self._cut_until[n] = self.now + RECOVERY_FACTOR * self._timings.takeover_bound_s
+            self._cut_until[n] = self._timeline.now + RECOVERY_FACTOR * self._timings.takeover_bound_s
 
     def failed(self, group: str, node: int) -> None:
         """Record that a resource of the group ended on `node` although nobody asked for its end."""
-        self._failed[group, node] = self.now
+        self._failed[group, node] = self._timeline.now
 
     # ---------------------------------------------------------------- judgements
 
     def affected(self, node: int) -> bool:
         """Return True if a fault affects the node, or affected it a short time ago."""
-        return self.now < self._affected_until[node]
+        return self._timeline.now < self._affected_until[node]
 
     def had_failed(self, group: str, node: int) -> bool:
         """Return True if a resource of the group failed on `node` within the last seconds."""
         at = self._failed.get((group, node))
-        return at is not None and self.now - at < RESTART_ROOM_S
+        return at is not None and self._timeline.now - at < RESTART_ROOM_S
 
-    def needless(self, node: SimNode, reason: str) -> bool:
+    def needless(self, node: int, reason: str, *, leaves: bool) -> bool:
         """Return True if the node ends its resources although it could have kept its lease."""
-        n, timings = node.number, self._timings
-        served = self.now - self._interrupted_until[n]
-        if not node.service.ready:
-            return False
+        timings = self._timings
+        served = self._timeline.now - self._interrupted_until[node]
         match reason:
             case "the lease expired":
                 return served > timings.lease_s + ROOM_S
             case "ordered by the service":
-                leaves = node.service.loop is not None and node.service.loop.membership.leaving
                 long = 2 * timings.declaration_wait_s + timings.suspicion_s
-                return served > long and self.now >= self._cut_until[n] and not leaves
+                return served > long and self._timeline.now >= self._cut_until[node] and not leaves
             case _:
                 return served > timings.lease_s + ROOM_S

@@ -9,10 +9,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import Generic, TypeVar
 
-if TYPE_CHECKING:
-    from simulator.node import ProcessName, SimNode
+from simulator.machine import Machine, ProcessName
 
 M = TypeVar("M")
 
@@ -23,10 +22,12 @@ BACKLOG = 150
 class Pipe(Generic[M]):
     """Carries messages from one process of a node to another."""
 
-    def __init__(self, node: SimNode, reader: ProcessName, take: Callable[[M], None]) -> None:
+    def __init__(self, machine: Machine, delay_s: float, reader: ProcessName, take: Callable[[M], None]) -> None:
         self.stalled_until = 0.0
         """The time before which no message is read. A fault sets this time to delay the connection."""
-        self._node = node
+        self._machine = machine
+        self._timeline = machine.timeline
+        self._delay_s = delay_s
         self._reader: ProcessName = reader
         self._take = take
         self._waiting: deque[tuple[float, M]] = deque()
@@ -42,7 +43,7 @@ class Pipe(Generic[M]):
     @property
     def flows(self) -> bool:
         """True if the reader reads each message as soon as it arrives."""
-        return self._node.world.now >= self.stalled_until and self._node.running(self._reader)
+        return self._timeline.now >= self.stalled_until and self._machine.running(self._reader)
 
     @property
     def waits(self) -> bool:
@@ -61,8 +62,7 @@ class Pipe(Generic[M]):
         """Send a message, which arrives after all earlier messages."""
         if len(self._waiting) >= BACKLOG:
             return
-        world = self._node.world
-        arrival = world.now + world.chance.uniform(0.2, 1.0) * world.options.channel_delay_s
+        arrival = self._timeline.now + self._timeline.chance.uniform(0.2, 1.0) * self._delay_s
         if self._waiting:
             arrival = max(arrival, self._waiting[-1][0])
         self._waiting.append((arrival, message))
@@ -79,14 +79,14 @@ class Pipe(Generic[M]):
                 self._due = False
                 self._drain()
 
-        self._node.world.at(when, drain)
+        self._timeline.at(when, drain)
 
     def _drain(self) -> None:
-        world, waiting, generation = self._node.world, self._waiting, self._generation
+        waiting, generation = self._waiting, self._generation
         while waiting:
             ready = max(waiting[0][0], self.stalled_until)
-            if ready > world.now or not self._node.running(self._reader):
-                self._schedule(max(ready, self._node.resumes_at(self._reader)))
+            if ready > self._timeline.now or not self._machine.running(self._reader):
+                self._schedule(max(ready, self._machine.resumes_at(self._reader)))
                 return
             self._take(waiting.popleft()[1])
             if generation != self._generation:

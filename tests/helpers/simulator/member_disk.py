@@ -7,14 +7,15 @@ majority of disks, and that a disk can be replaced by an older copy. The simulat
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Mapping
+
+from twins.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Report
 from quorate.core.quorum.member_age import LogAhead, OlderLog, StartLater, has_to_stop, may_start
 from quorate.model.quorum.member_log import MemberLog
-
-if TYPE_CHECKING:
-    from simulator.node import SimNode
+from simulator.connections import Media
+from simulator.machine import Machine
 
 REBUILT_S = 1.0
 """The time in seconds until a rebuilt database member votes again."""
@@ -23,11 +24,25 @@ REBUILT_S = 1.0
 class MemberDisk:
     """Simulates the database member of one node, with its disk."""
 
-    def __init__(self, node: SimNode) -> None:
+    def __init__(
+        self,
+        machine: Machine,
+        *,
+        media: Media,
+        engine: MemoryEngine,
+        disks: Mapping[int, MemberDisk],
+        on_log: Callable[[MemberLog, bool, bool], None],
+    ) -> None:
         self.runs = False
         """True if the member runs and votes."""
         self.last_entry = 0
-        self._node = node
+        self._machine = machine
+        self._media = media
+        self._engine = engine
+        self._disks = disks
+        self._on_log = on_log
+        """Tells the sentinel the log, if the member runs, and if it has a leader."""
+        self._timeline = machine.timeline
         self._made = 1
         self._seen: dict[int, MemberLog] = {}
         """What the node remembers of the other members' logs, on the same disk as its own member."""
@@ -49,38 +64,36 @@ class MemberDisk:
 
     def look(self, report: Report) -> None:
         """Decide from the last report of the sentinel whether the member runs, as the service of a real node does."""
-        node, now = self._node, self._node.clock()
-        own = MemberLog(f"{node.number}.{self._made}", self.last_entry)
+        machine, now = self._machine, self._machine.clock()
+        own = MemberLog(f"{machine.number}.{self._made}", self.last_entry)
         for one in report.heard:
             known = self._seen.get(one.peer.node)
             if one.log is not None and one.log_in_use and not (known and one.log.is_older_than(known)):
                 self._seen[one.peer.node] = one.log
         self._asked_at = now if self._asked_at is None else self._asked_at
         self._decide(own, report, now - self._asked_at)
-        node.sentinel.member_log(own, in_use=self.runs, led=self.runs and bool(node.world.media.leader))
+        self._on_log(own, self.runs, self.runs and bool(self._media.leader))
 
     def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
         """Start the member, or stop and rebuild it if its disk is older than what other nodes have seen of it."""
-        world = self._node.world
-        led = self.runs and bool(world.media.leader)
-        if has_to_stop(own, report.heard, len(world.nodes), led=led) is not None:
+        led = self.runs and bool(self._media.leader)
+        if has_to_stop(own, report.heard, len(self._disks), led=led) is not None:
             self.runs = False
-            self._rebuild(self._node.clock())
+            self._rebuild(self._machine.clock())
         elif not self.runs:
-            others = [n for n in world.nodes if n != self._node.number]
+            others = [n for n in self._disks if n != self._machine.number]
             decision = may_start(own, report.heard, self._seen, others, waited_s)
             self.runs = not isinstance(decision, OlderLog | LogAhead | StartLater)
 
     def _rebuild(self, now: float) -> None:
         """Rebuild the member as soon as all other voters are up."""
-        world = self._node.world
-        others = [one for one in world.nodes.values() if one is not self._node]
-        if not world.media.leader or not all(one.powered and one.disk.runs for one in others):
+        others = [one for one in self._disks.values() if one is not self]
+        if not self._media.leader or not all(one._machine.powered and one.runs for one in others):
             self._rebuilt_at = None
         elif self._rebuilt_at is None:
             self._rebuilt_at = now + REBUILT_S
         elif now >= self._rebuilt_at:
             self._rebuilt_at, self.runs = None, True
             self._made += 1
-            self.last_entry = world.engine.revision
-            world.counts[(0, "member made anew")] += 1
+            self.last_entry = self._engine.revision
+            self._timeline.counts[(0, "member made anew")] += 1

@@ -7,12 +7,11 @@ cost a node its resources, and it must not delay a failover.
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable
+from typing import Final
 
 from quorate.wire.heartbeat import Frame
-
-if TYPE_CHECKING:
-    from simulator.world import World
+from simulator.timeline import Timeline
 
 RECORDED_MOST: Final = 400
 
@@ -23,8 +22,15 @@ Recording = tuple[int, int, str, Frame]
 class NetworkAttacker:
     """Simulates the attacker on the networks of one simulated cluster."""
 
-    def __init__(self, world: World) -> None:
-        self._world = world
+    def __init__(
+        self,
+        timeline: Timeline,
+        heartbeat_s: float,
+        deliver: Callable[[int, int, str, Frame, float], None],
+    ) -> None:
+        self._timeline = timeline
+        self._heartbeat_s = heartbeat_s
+        self._deliver = deliver
         self._first_contacts: deque[Recording] = deque(maxlen=RECORDED_MOST)
         """Recorded datagrams whose sender did not know its receiver's session yet, which are the most useful for an
         attacker."""
@@ -43,7 +49,7 @@ class NetworkAttacker:
     def replay(self) -> None:
         """Send all recorded datagrams of senders that did not know their receiver's session once more."""
         for index, (sender, receiver, network, frame) in enumerate(self._first_contacts):
-            self._world.deliver(sender, receiver, network, frame, 0.0001 * (index + 1))
+            self._deliver(sender, receiver, network, frame, 0.0001 * (index + 1))
 
     def delay(self, sender: int, network: str, for_s: float) -> None:
         """Delay a node's datagrams on one network.
@@ -57,6 +63,6 @@ class NetworkAttacker:
             for recording in self._delayed.pop((sender, network), ()):
                 receiver = recording[1]
                 late[receiver] = late.get(receiver, 0) + 1
-                self._world.deliver(*recording, late[receiver] * self._world.options.timings.heartbeat_s)
+                self._deliver(*recording, late[receiver] * self._heartbeat_s)
 
-        self._world.at(self._world.now + for_s, release)
+        self._timeline.at(self._timeline.now + for_s, release)

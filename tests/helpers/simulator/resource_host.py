@@ -8,14 +8,14 @@ breaks. A host that died is started again after all its resources have ended.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
 from quorate.model.resources.workload import ResourceState
+from simulator.checkers import Checker
+from simulator.fault_effects import Troubles
 from simulator.local_socket import Pipe
-
-if TYPE_CHECKING:
-    from simulator.node import ProcessName, SimNode
+from simulator.machine import Machine, ProcessName
+from simulator.options import Options
 
 RECONNECT_S = 0.02
 """How long the service waits before it connects to its host again, as in `node.service.host_connection.RETRY_S`."""
@@ -35,7 +35,18 @@ Inventory = dict[str, tuple[ResourceState, str]]
 class SimHost:
     """Simulates the shared resource host of one node."""
 
-    def __init__(self, node: SimNode) -> None:
+    def __init__(
+        self,
+        machine: Machine,
+        *,
+        options: Options,
+        checker: Checker,
+        troubles: Troubles,
+        asking_service: Callable[[], int | None],
+        on_report: Callable[[State | Inventory], None],
+        on_break: Callable[[], None],
+        on_stop: Callable[[str], None],
+    ) -> None:
         self.states: dict[tuple[str, str], ResourceState] = {}
         """The state of each resource, by group and resource."""
         self.stuck: dict[tuple[str, str], float] = {}
@@ -44,7 +55,15 @@ class SimHost:
         self.connected = False
         self.lose_next_command = False
         """True if the connection must break while the next command is on its way to the host."""
-        self._node = node
+        self._machine = machine
+        self._options = options
+        self._checker = checker
+        self._troubles = troubles
+        self._asking_service = asking_service
+        """Returns the generation of the service if it is ready for a connection."""
+        self._on_break = on_break
+        self._on_stop = on_stop
+        self._timeline = machine.timeline
         self._tokens: dict[tuple[str, str], int] = {}
         self._alive = False
         self._generation = 0
@@ -52,8 +71,8 @@ class SimHost:
         self._resources_end_at = 0.0
         """The time at which the resources of a dead host have ended at the latest; 0.0 while the host lives."""
         self._looking = False
-        self._reports: Pipe[State | Inventory] = Pipe(node, "service", self._reported)
-        self._commands: Pipe[tuple[str, Command]] = Pipe(node, "host", self._obey)
+        self._reports: Pipe[State | Inventory] = Pipe(machine, options.channel_delay_s, "service", on_report)
+        self._commands: Pipe[tuple[str, Command]] = Pipe(machine, options.channel_delay_s, "host", self._obey)
 
     # ---------------------------------------------------------------- start and end
 
@@ -69,15 +88,14 @@ class SimHost:
 
         The resources of a killed host end at most `within_s` seconds later, even if the host is stopped.
         """
-        world = self._node.world
-        end_at = world.now + within_s
+        end_at = self._timeline.now + within_s
         self._resources_end_at = min(self._resources_end_at, end_at) if self._resources_end_at else end_at
         self._alive, self._looking = False, False
         self._generation += 1
         self.break_connection(0.0)
-        self._later(self._resources_end_at - world.now, self._resources_ended, "kernel")
+        self._later(self._resources_end_at - self._timeline.now, self._resources_ended, "kernel")
         if restart:
-            again = self._resources_end_at - world.now + world.chance.uniform(0.5, 1.5) * RESTART_S
+            again = self._resources_end_at - self._timeline.now + self._timeline.chance.uniform(0.5, 1.5) * RESTART_S
             self._later(again, self.start, "kernel")
 
     def power_off(self) -> None:
@@ -90,7 +108,7 @@ class SimHost:
     def _resources_ended(self) -> None:
         for (group, _), state in self.states.items():
             if state in RUNNING:
-                self._node.world.checker.deactivated(group, self._node.number)
+                self._checker.deactivated(group, self._machine.number)
         self.states.clear()
 
     def _later(self, delay: float, action: Callable[[], None], runs: ProcessName = "host") -> None:
@@ -99,28 +117,28 @@ class SimHost:
 
         def guarded() -> None:
             if self._generation == generation:
-                self._node.when_running(runs, again)
+                self._machine.when_running(runs, again)
 
         def again() -> None:
             if self._generation == generation:
                 action()
 
-        self._node.world.after(delay, guarded, self._node)
+        self._machine.after(delay, guarded)
 
     # ---------------------------------------------------------------- connection
 
     def connect(self) -> None:
         """Connect the service to the host. Try again until they are connected or the service has ended."""
-        node = self._node
-        if node.service.watched_revision == 0 or node.service.loop is None or self.connected:
+        machine = self._machine
+        service = self._asking_service()
+        if service is None or self.connected:
             return
-        if self._alive and node.world.now >= self._broken_until and node.running("service"):
+        if self._alive and self._timeline.now >= self._broken_until and machine.running("service"):
             self.connected = True
             self._later(0.0, self._greet)
         else:
-            generation = node.service.generation
-            again = max(RECONNECT_S, node.resumes_at("service") - node.world.now)
-            node.world.after(again, lambda: self.connect() if node.service.generation == generation else None, node)
+            again = max(RECONNECT_S, machine.resumes_at("service") - self._timeline.now)
+            machine.after(again, lambda: self.connect() if self._asking_service() == service else None)
 
     def _greet(self) -> None:
         if self.connected:
@@ -131,15 +149,14 @@ class SimHost:
 
         Messages that are on their way are lost, and the service connects again when it can.
         """
-        world = self._node.world
-        self._broken_until = max(self._broken_until, world.now + for_s)
+        self._broken_until = max(self._broken_until, self._timeline.now + for_s)
         self.lose_next_command = False
         self._reports.clear()
         self._commands.clear()
         if self.connected:
             self.connected = False
-            self._node.service.host_contact_lost()
-            self._node.world.after(RECONNECT_S, self.connect, self._node)
+            self._on_break()
+            self._machine.after(RECONNECT_S, self.connect)
 
     def send(self, group: str, command: Command) -> None:
         """Send a command from the service to the host. The command is lost if there is no connection."""
@@ -147,11 +164,8 @@ class SimHost:
             return
         self._commands.send((group, command))
         if self.lose_next_command:
-            self._node.world.counts[(0, "command to a host lost")] += 1
-            self.break_connection(self._node.world.chance.uniform(0.0, 0.5))
-
-    def _reported(self, reported: State | Inventory) -> None:
-        self._node.service.take_host(reported)
+            self._timeline.counts[(0, "command to a host lost")] += 1
+            self.break_connection(self._timeline.chance.uniform(0.0, 0.5))
 
     def _change_state(self, key: tuple[str, str], state: ResourceState, detail: str) -> None:
         self.states[key] = state
@@ -172,8 +186,8 @@ class SimHost:
                 self._stop((group, resource), token)
 
     def _begin(self, key: tuple[str, str], token: int) -> None:
-        node, world = self._node, self._node.world
-        if token < self._tokens.get(key, 0) or node.clock() >= node.lease_until:
+        machine = self._machine
+        if token < self._tokens.get(key, 0) or machine.clock() >= machine.lease_until:
             if self.connected:
                 self._reports.send((key[1], "failed", "refused by its host"))
             return
@@ -182,26 +196,25 @@ class SimHost:
             self._change_state(key, self.states[key], "runs already")
             return
         self.states[key] = "starting"
-        world.checker.activated(key[0], node.number, world.now)
+        self._checker.activated(key[0], machine.number, self._timeline.now)
         self.watch_lease()
-        world.trace(node.number, f"starts {key[0]}/{key[1]} as {token}")
+        self._timeline.trace(machine.number, f"starts {key[0]}/{key[1]} as {token}")
 
         def up() -> None:
             if self.states.get(key) == "starting" and self._tokens.get(key) == token:
                 self._change_state(key, "online", "")
 
-        self._later(world.chance.uniform(0.2, 1.0) * world.options.start_s, up)
+        self._later(self._timeline.chance.uniform(0.2, 1.0) * self._options.start_s, up)
 
     def _stop(self, key: tuple[str, str], token: int) -> None:
-        world = self._node.world
         if token < self._tokens.get(key, 0):
             return
         self._tokens[key] = token
         if self.states.get(key) == "online":
-            world.stopped(self._node, key[0])
+            self._on_stop(key[0])
 
         def down() -> None:
-            if world.now < self.stuck.get(key, 0.0) and self.states.get(key) in RUNNING:
+            if self._timeline.now < self.stuck.get(key, 0.0) and self.states.get(key) in RUNNING:
                 if self._by_force.get(key, True):
                     self.stuck.pop(key)
                     self._later(STOP_FAILS_S, down)
@@ -211,12 +224,12 @@ class SimHost:
                 self._later(STOP_FAILED_AGAIN_S, down)
                 return
             if self.states.get(key) in RUNNING:
-                world.checker.deactivated(key[0], self._node.number)
+                self._checker.deactivated(key[0], self._machine.number)
             self._change_state(key, "offline", "")
 
         if self.states.get(key) in RUNNING:
             self.states[key] = "stopping"
-        self._later(world.chance.uniform(0.2, 1.0) * world.options.stop_s, down)
+        self._later(self._timeline.chance.uniform(0.2, 1.0) * self._options.stop_s, down)
 
     # ---------------------------------------------------------------- failures and the end of the lease
 
@@ -224,13 +237,13 @@ class SimHost:
         """Let a random online resource fail."""
         online = [key for key, state in self.states.items() if state == "online"]
         if online:
-            self._end(self._node.world.chance.choice(online), "it crashed")
+            self._end(self._timeline.chance.choice(online), "it crashed")
 
     def watch_lease(self) -> None:
         """Let the host read the end of the lease by itself (design §2 a)."""
         if not self._looking:
             self._looking = True
-            self._later(self._node.true_time(self._node.lease_until) + 0.001 - self._node.world.now, self._look)
+            self._later(self._machine.true_time(self._machine.lease_until) + 0.001 - self._timeline.now, self._look)
 
     def _look(self) -> None:
         self._looking = False
@@ -240,12 +253,11 @@ class SimHost:
 
     def look_at_lease(self) -> None:
         """End all resources if the lease is over."""
-        if self._node.clock() >= self._node.lease_until:
+        if self._machine.clock() >= self._machine.lease_until:
             for key in [key for key, state in self.states.items() if state in RUNNING]:
                 self._end(key, "its lease expired")
 
     def _end(self, key: tuple[str, str], why: str) -> None:
-        world = self._node.world
-        world.troubles.failed(key[0], self._node.number)
-        world.checker.deactivated(key[0], self._node.number)
+        self._troubles.failed(key[0], self._machine.number)
+        self._checker.deactivated(key[0], self._machine.number)
         self._change_state(key, "failed", why)

@@ -30,7 +30,7 @@ class Result(LocalValue):
 def run(options: Options, *, trace: bool = False) -> Result:
     """Run one simulated cluster to its end, and judge whether it kept its promises."""
     world = World(options)
-    world.tracing = trace
+    world.timeline.tracing = trace
     began = time.perf_counter()
     try:
         world.run()
@@ -38,7 +38,7 @@ def run(options: Options, *, trace: bool = False) -> Result:
     except Violation as violation:
         problem = str(violation)
     spent = time.perf_counter() - began
-    return Result(options.seed, problem, world.counts, world.now, spent, tuple(world.log))
+    return Result(options.seed, problem, world.counts, world.now, spent, tuple(world.timeline.log))
 
 
 def run_story(options: Options, script: Callable[[World], None] | None, *, trace: bool) -> Result:
@@ -47,7 +47,7 @@ def run_story(options: Options, script: Callable[[World], None] | None, *, trace
     A failed assertion of the script is a problem, too.
     """
     world = World(options)
-    world.tracing = trace
+    world.timeline.tracing = trace
     if script is not None:
         script(world)
     try:
@@ -55,7 +55,7 @@ def run_story(options: Options, script: Callable[[World], None] | None, *, trace
         problem = judge(world)
     except AssertionError as violation:
         problem = str(violation)
-    return Result(options.seed, problem, world.counts, world.now, 0.0, tuple(world.log))
+    return Result(options.seed, problem, world.counts, world.now, 0.0, tuple(world.timeline.log))
 
 
 def judge(world: World) -> str:
@@ -67,10 +67,11 @@ def judge(world: World) -> str:
     if stuck:
         return "progress: " + "; ".join(stuck)
     limit_s = world.options.recovery_limit_s
-    due_at = world.disturbed_until + limit_s
+    disturbed_until = world.timeline.disturbed_until
+    due_at = disturbed_until + limit_s
     if due_at <= world.now and not 0.0 < world.recovered_at <= due_at:
         return (
-            f"progress: the last fault ended at {world.disturbed_until:.3f} s, but all groups were online only at"
+            f"progress: the last fault ended at {disturbed_until:.3f} s, but all groups were online only at"
             f" {world.recovered_at:.3f} s; the limit is {limit_s:.3f} s"
         )
     if world.checker.needless:

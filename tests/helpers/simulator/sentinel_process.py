@@ -6,7 +6,7 @@ simulated process works like `node.sentinel` and `node.sentinel.holdings_server`
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
 
 from quorate.core.authority.lease import EndAll, LeaseMoved, ServiceHung
 from quorate.core.authority.messages import Order, Renewal, Report
@@ -14,9 +14,16 @@ from quorate.core.network.routes import RouteChoice
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.loop import Send, SentinelLoop
 from quorate.wire.heartbeat import Frame
-
-if TYPE_CHECKING:
-    from simulator.node import SimNode
+from simulator.channel import Channel
+from simulator.checkers import Checker
+from simulator.connections import Media
+from simulator.fault_effects import Troubles
+from simulator.machine import Machine, Watchdog
+from simulator.member_disk import MemberDisk
+from simulator.network import SimNetwork
+from simulator.options import Chaos, Options
+from simulator.resource_host import SimHost
+from simulator.service_process import SimService
 
 RESTART_S = 0.1
 PATHS_REPORTED_S = 1.0
@@ -36,10 +43,41 @@ The processes still end within the ending time G, but the sentinel may need long
 class SimSentinel:
     """Simulates the sentinel process of one node."""
 
-    def __init__(self, node: SimNode) -> None:
+    def __init__(
+        self,
+        machine: Machine,
+        *,
+        options: Options,
+        chaos: Callable[[], Chaos],
+        checker: Checker,
+        troubles: Troubles,
+        media: Media,
+        network: SimNetwork,
+        host: SimHost,
+        disk: MemberDisk,
+        channel: Channel,
+        service: SimService,
+        watchdog: Watchdog,
+        sessions: Iterator[int],
+        on_end_all: Callable[[str], None],
+    ) -> None:
         self.loop: SentinelLoop | None = None
         self.routes = RouteChoice()
-        self._node = node
+        self._machine = machine
+        self._options = options
+        self._chaos = chaos
+        self._checker = checker
+        self._troubles = troubles
+        self._media = media
+        self._network = network
+        self._host = host
+        self._disk = disk
+        self._channel = channel
+        self._service = service
+        self._watchdog = watchdog
+        self._sessions = sessions
+        self._on_end_all = on_end_all
+        self._timeline = machine.timeline
         self._timer = 0
         self._paths_looked_at = 0.0
         self._paths_reported_at = 0.0
@@ -48,32 +86,31 @@ class SimSentinel:
 
     def start(self, ended: str) -> None:
         """Start the sentinel. `ended` is the incarnation whose end it confirms; empty if it cannot confirm an end."""
-        node, world = self._node, self._node.world
-        world.sessions += 1
-        self.loop = self._new_loop(world.sessions, ended)
-        node.lease_until = 0.0
-        node.disarm()  # a former sentinel may have armed the watchdog, but no process of that time runs any more
-        node.host.start()
+        machine = self._machine
+        self.loop = self._new_loop(next(self._sessions), ended)
+        machine.lease_until = 0.0
+        self._watchdog.disarm()  # a former sentinel may have armed it, but no process of that time runs any more
+        self._host.start()
         self.step()
-        world.after(world.options.service_start_s * world.chance.uniform(0.1, 1), node.service.start, node)
+        machine.after(self._options.service_start_s * self._timeline.chance.uniform(0.1, 1), self._service.start)
 
     def _new_loop(self, session: int, ended: str) -> SentinelLoop:
-        node, world = self._node, self._node.world
+        machine = self._machine
         self.routes = RouteChoice()
-        parts = world.options.parts
+        parts = self._options.parts
         loop = parts.sentinel(
-            node.number,
-            world.options.timings,
+            machine.number,
+            self._options.timings,
             session=session,
-            boot_id=node.boot_id,
+            boot_id=machine.boot_id,
             ended=ended,
-            now=node.clock(),
-            paces=world.options.paces(node.number),
+            now=machine.clock(),
+            paces=self._options.paces(machine.number),
             lease=parts.lease,
             sessions=parts.sessions,
         )
-        loop.exchange.seen_logs = node.disk.seen
-        loop.learn({n: world.options.networks for n in world.nodes if n != node.number}, node.clock())
+        loop.exchange.seen_logs = self._disk.seen
+        loop.learn({n: self._options.networks for n in self._media.nodes if n != machine.number}, machine.clock())
         return loop
 
     def replace_program(self, for_s: float) -> None:
@@ -82,21 +119,21 @@ class SimSentinel:
         Datagrams and messages that arrive meanwhile wait in the sockets. While resources are being ended, the sentinel
         keeps its program.
         """
-        node, world = self._node, self._node.world
+        machine = self._machine
         former, state = self.loop, self.loop.state() if self.loop is not None else None
-        if former is None or state is None or not node.running("sentinel"):
+        if former is None or state is None or not machine.running("sentinel"):
             return
-        world.counts[(0, "sentinel program replaced")] += 1
-        node.pause("sentinel", for_s)
+        self._timeline.counts[(0, "sentinel program replaced")] += 1
+        machine.pause("sentinel", for_s)
 
         def resume() -> None:
             if self.loop is former:
                 self.loop = self._new_loop(state.session, state.lease.ended)
-                self.loop.resume(state, node.clock())
-                node.service.die()
+                self.loop.resume(state, machine.clock())
+                self._service.die()
                 self.step()
 
-        world.after(for_s, resume, node)
+        machine.after(for_s, resume)
 
     def power_off(self) -> None:
         """End the sentinel, because its machine lost power."""
@@ -108,28 +145,28 @@ class SimSentinel:
         If `end_confirmed` is True, the new sentinel finds no leftover process and confirms the end of the incarnation.
         If it is False, a process may still be left, and the end is not confirmed.
         """
-        node, world = self._node, self._node.world
+        machine = self._machine
         if self.loop is None:
             return
         former = self.loop.lease.order.incarnation
-        limit = world.chance.uniform(0.0, 0.9) * world.options.timings.ending_s
-        node.disk.stop()
-        node.host.die(0.0 if end_confirmed else limit, restart=False)
-        node.service.die(restart=False)
-        node.channel.end()
+        limit = self._timeline.chance.uniform(0.0, 0.9) * self._options.timings.ending_s
+        self._disk.stop()
+        self._host.die(0.0 if end_confirmed else limit, restart=False)
+        self._service.die(restart=False)
+        self._channel.end()
         self.loop = None
-        world.checker.acts_no_more(node.number)
+        self._checker.acts_no_more(machine.number)
         pause = RESTART_S if end_confirmed else RESTART_S + LEFTOVERS_LIMIT_S
-        world.media.stop_member(node.number, world.now + pause + world.options.service_start_s)
-        world.troubles.interrupt(node.number, pause)
-        world.disturb(pause)
-        generation = node.generation
+        self._media.stop_member(machine.number, self._timeline.now + pause + self._options.service_start_s)
+        self._troubles.interrupt(machine.number, pause)
+        self._timeline.disturb(pause)
+        generation = machine.generation
 
         def again() -> None:
-            if node.generation == generation and self.loop is None:
+            if machine.generation == generation and self.loop is None:
                 self.start(ended=former if end_confirmed else "")
 
-        world.after(pause, lambda: node.when_running("kernel", again), node)
+        machine.after(pause, lambda: machine.when_running("kernel", again))
 
     # ---------------------------------------------------------------- inputs
 
@@ -137,18 +174,18 @@ class SimSentinel:
         """Let the sentinel process a datagram that arrived."""
         if self.loop is None:
             return
-        node = self._node
-        if not node.running("sentinel"):
-            node.when_running("sentinel", lambda: self.receive(network, frame))
+        machine = self._machine
+        if not machine.running("sentinel"):
+            machine.when_running("sentinel", lambda: self.receive(network, frame))
             return
-        self.loop.receive(network, frame, node.clock())
+        self.loop.receive(network, frame, machine.clock())
         self.step()
 
     def obey(self, message: Order | Renewal | None) -> None:
         """Let the sentinel process a message of its service. The message None means that the service makes progress."""
         if self.loop is None:
             return
-        now = self._node.clock()
+        now = self._machine.clock()
         match message:
             case Order():
                 self.loop.order(message, now)
@@ -161,98 +198,104 @@ class SimSentinel:
     def member_log(self, log: MemberLog, *, in_use: bool, led: bool) -> None:
         """Let the sentinel process the service's report about the log of the node's database member."""
         if self.loop is not None and (log, in_use, led) != (self.loop.log, self.loop.log_in_use, self.loop.log_led):
-            self.loop.member_log(log, self._node.clock(), in_use=in_use, led=led)
+            self.loop.member_log(log, self._machine.clock(), in_use=in_use, led=led)
+            self.step()
+
+    def report_now(self) -> None:
+        """Let the sentinel send the first report to a service that has connected."""
+        if self.loop is not None:
+            self.loop.report_now(self._machine.clock())
             self.step()
 
     def tick(self) -> None:
         """Let the sentinel run a step, because its timer has ended."""
         if self.loop is not None:
-            self.loop.tick(self._node.clock())
+            self.loop.tick(self._machine.clock())
             self.step()
 
     # ---------------------------------------------------------------- outputs
 
     def step(self) -> None:
         """Carry out the outputs of the sentinel's loop, and set its timer."""
-        node, world, loop = self._node, self._node.world, self.loop
+        machine, loop = self._machine, self.loop
         if loop is None:
             return
         for output in loop.take():
             match output:
                 case Send(node=to, network=network, frame=frame):
-                    world.send(node.number, to, network, frame)
+                    self._network.send(machine.number, to, network, frame)
                 case Report():
-                    node.channel.report(output)
+                    self._channel.report(output)
                 case EndAll(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)
                 case LeaseMoved(until=until):
-                    node.lease_until = until
-                    world.counts[(1, "lease moved")] += 1
-                    loop.watchdog_s = world.options.watchdog_s
+                    machine.lease_until = until
+                    self._timeline.counts[(1, "lease moved")] += 1
+                    loop.watchdog_s = self._options.watchdog_s
                 case ServiceHung():
-                    world.counts[(12, "service hung")] += 1
-                    if node.channel.connected:
-                        node.service.die()
+                    self._timeline.counts[(12, "service hung")] += 1
+                    if self._channel.connected:
+                        self._service.die()
         if self.loop is not loop:
             return
-        now = node.clock()
+        now = machine.clock()
         self._look_at_paths(loop, now)
         if loop.watchdog_s and loop.lease.safe(now):
-            node.signal_watchdog()
+            self._watchdog.signal()
         if loop.lease.acting(now):
-            world.checker.acts(node.number, loop.lease.order.epoch, world.now)
-            if loop.lease.acting(now) and now >= loop.lease._store_role_until:  # only because all nodes acknowledge it
-                world.counts[(4, "by all who are up")] += 1
+            self._checker.acts(machine.number, loop.lease.order.epoch, self._timeline.now)
+            if now >= loop.lease._store_role_until:  # only because all nodes acknowledge it
+                self._timeline.counts[(4, "by all who are up")] += 1
         else:
-            world.checker.acts_no_more(node.number)
+            self._checker.acts_no_more(machine.number)
         self._set_timer(loop.deadline())
 
     def _look_at_paths(self, loop: SentinelLoop, now: float) -> None:
         """Move the routes of database connections, and report the paths to the service, as `node.sentinel` does."""
-        if now < self._paths_looked_at + self._node.world.options.timings.heartbeat_s / 2:
+        if now < self._paths_looked_at + self._options.timings.heartbeat_s / 2:
             return  # the real sentinel checks the paths at every step, but here that would be a quarter of all work
         self._paths_looked_at = now
         paths = loop.exchange.paths
         if paths.check_time(now) or now >= self._paths_reported_at + PATHS_REPORTED_S:
             self._paths_reported_at = now
-            self._node.service.take_paths(paths.states(now), loop.exchange.sessions.duplicate_nodes(now))
-        if self._node.world.media.small_ports or self.routes.chosen:
-            networks = self._node.world.options.networks
+            self._service.take_paths(paths.states(now), loop.exchange.sessions.duplicate_nodes(now))
+        if self._media.small_ports or self.routes.chosen:
+            networks = self._options.networks
             for peer in loop.peers:
                 for network in self.routes.candidates(peer, networks, *loop.networks_to(peer, now), now)[:1]:
                     self.routes.moved(peer, network)
 
     def _end_all(self, incarnation: str, reason: str) -> None:
         """End all resources within the ending time G. The confirmation that they have ended may come late, or never."""
-        node, world = self._node, self._node.world
-        world.ends(node, reason)
-        node.lease_until = min(node.lease_until, node.clock())
-        within = world.chance.uniform(0.05, 0.9) * world.options.timings.ending_s
-        node.host.die(within)
-        fate = world.chance.random()
-        if fate < world.chaos.ending_fails:
-            world.counts[(0, "ending failed")] += 1
-            world.after(within, lambda: node.when_running("sentinel", lambda: self.die(end_confirmed=False)), node)
+        machine = self._machine
+        self._on_end_all(reason)
+        machine.lease_until = min(machine.lease_until, machine.clock())
+        within = self._timeline.chance.uniform(0.05, 0.9) * self._options.timings.ending_s
+        self._host.die(within)
+        fate = self._timeline.chance.random()
+        if fate < self._chaos().ending_fails:
+            self._timeline.counts[(0, "ending failed")] += 1
+            machine.after(within, lambda: machine.when_running("sentinel", lambda: self.die(end_confirmed=False)))
             return
-        if fate < world.chaos.ending_fails + world.chaos.ending_slow:
-            world.counts[(0, "slow ending")] += 1
-            within += world.chance.uniform(0.0, 1.0) * SLOW_CONFIRMATION_S
-        world.disturb(within)
+        if fate < self._chaos().ending_fails + self._chaos().ending_slow:
+            self._timeline.counts[(0, "slow ending")] += 1
+            within += self._timeline.chance.uniform(0.0, 1.0) * SLOW_CONFIRMATION_S
+        self._timeline.disturb(within)
         loop = self.loop
 
         def ended() -> None:
             if loop is not None and self.loop is loop:
-                loop.all_ended(incarnation, node.clock())
+                loop.all_ended(incarnation, machine.clock())
                 self.step()
 
-        world.after(within + 0.0001, lambda: node.when_running("sentinel", ended), node)
+        machine.after(within + 0.0001, lambda: machine.when_running("sentinel", ended))
 
     def _set_timer(self, local: float) -> None:
         self._timer += 1
-        node, world, timer, generation = self._node, self._node.world, self._timer, self._node.generation
+        machine, timer, generation = self._machine, self._timer, self._machine.generation
 
         def fire() -> None:
-            if timer == self._timer and generation == node.generation:
-                node.when_running("sentinel", self.tick)
+            if timer == self._timer and generation == machine.generation:
+                machine.when_running("sentinel", self.tick)
 
-        world.at(max(world.now + 1e-5, node.true_time(local)), fire)
+        self._timeline.at(max(self._timeline.now + 1e-5, machine.true_time(local)), fire)

@@ -5,7 +5,9 @@ The simulation calls each step of the loop. The simulated process works like `no
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+
+from twins.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Order, Renewal, Report
 from quorate.core.authority.step_context import (
@@ -31,10 +33,13 @@ from quorate.node.service.decisions.outputs import (
     Settled,
     StoreRequest,
 )
-from simulator.resource_host import Inventory, State
-
-if TYPE_CHECKING:
-    from simulator.node import SimNode
+from simulator.channel import Channel
+from simulator.fault_effects import Troubles
+from simulator.machine import Machine
+from simulator.member_disk import MemberDisk
+from simulator.options import Options
+from simulator.resource_host import Inventory, SimHost, State
+from simulator.store import SimStore
 
 READ_PAUSE_S = 0.1
 """How long the service waits before it tries to read the database again, as in `node.service.READ_PAUSE_S`."""
@@ -47,11 +52,34 @@ class SimService:
     `generation` counts how often the service started or ended. Events from before the last start or end are ignored.
     """
 
-    def __init__(self, node: SimNode) -> None:
+    def __init__(
+        self,
+        machine: Machine,
+        *,
+        options: Options,
+        troubles: Troubles,
+        engine: MemoryEngine,
+        store: SimStore,
+        host: SimHost,
+        disk: MemberDisk,
+        channel: Channel,
+        new_incarnation: Callable[[], str],
+        sentinel_runs: Callable[[], bool],
+    ) -> None:
         self.loop: ServiceDecisions | None = None
         self.generation = 0
         self.watched_revision = 0
-        self._node = node
+        self._machine = machine
+        self._options = options
+        self._troubles = troubles
+        self._engine = engine
+        self._store = store
+        self._host = host
+        self._disk = disk
+        self._channel = channel
+        self._new_incarnation = new_incarnation
+        self._sentinel_runs = sentinel_runs
+        self._timeline = machine.timeline
         self._timer = 0
         self._stepped_at = 0.0
         self._watch_pending = False
@@ -63,29 +91,29 @@ class SimService:
 
         The sentinel reports to the new service which transactions of the former service have an unknown outcome.
         """
-        node, world = self._node, self._node.world
-        if not node.powered or node.sentinel.loop is None or self.loop is not None:
+        machine = self._machine
+        if not machine.powered or not self._sentinel_runs() or self.loop is not None:
             return
         self.generation += 1
-        parts = world.options.parts
+        parts = self._options.parts
         membership = parts.membership(
-            node.number,
-            world.options.node_timings(node.number),
-            boot_id=node.boot_id,
-            new_incarnation=node.new_incarnation,
-            now=node.clock(),
+            machine.number,
+            self._options.node_timings(machine.number),
+            boot_id=machine.boot_id,
+            new_incarnation=self._new_incarnation,
+            now=machine.clock(),
             suspicions=parts.suspicions,
             admissions=parts.admissions,
             formation=parts.formation,
             handover=parts.handover,
         )
-        membership.paces = world.options.paces(node.number)
-        ahead_s = (node.number - 1) * world.options.wall_step_s
-        self.loop = parts.service(membership, wall_s=lambda: world.now + ahead_s, now=node.clock())
+        membership.paces = self._options.paces(machine.number)
+        ahead_s = (machine.number - 1) * self._options.wall_step_s
+        self.loop = parts.service(membership, wall_s=lambda: self._timeline.now + ahead_s, now=machine.clock())
         self.loop.update_shared_host(ready=False)
         self.watched_revision = 0
         self._watch_pending = False
-        node.channel.connect()
+        self._channel.connect()
         self._read_all()
 
     def die(self, *, restart: bool = True) -> None:
@@ -93,23 +121,28 @@ class SimService:
 
         The sentinel starts a new service.
         """
-        node, world = self._node, self._node.world
+        machine = self._machine
         if restart and self.loop is None:
             return  # the service has ended already, and a new one is being started
         self.loop = None
         self.generation += 1
-        node.channel.service_ended()
-        node.host.break_connection(0.0)
-        node.paused_until["service"] = 0.0
+        self._channel.service_ended()
+        self._host.break_connection(0.0)
+        machine.paused_until["service"] = 0.0
         if restart:
-            delay = world.options.service_start_s * world.chance.uniform(0.5, 1.5)
+            delay = self._options.service_start_s * self._timeline.chance.uniform(0.5, 1.5)
             generation = self.generation
-            world.after(delay, lambda: self.start() if self.generation == generation else None, node)
+            machine.after(delay, lambda: self.start() if self.generation == generation else None)
 
     @property
     def ready(self) -> bool:
         """True if the service has a report of its sentinel and has read the database."""
-        return self.loop is not None and self.loop.sentinel_report is not None and self.watched_revision > 0
+        return self.has_read and self.loop is not None and self.loop.sentinel_report is not None
+
+    @property
+    def has_read(self) -> bool:
+        """True if the service runs and has read the database."""
+        return self.loop is not None and self.watched_revision > 0
 
     # ---------------------------------------------------------------- inputs
 
@@ -117,7 +150,7 @@ class SimService:
         """Let the service process a report of its sentinel."""
         if self.loop is not None:
             self.loop.report(report)
-            self._node.disk.look(report)
+            self._disk.look(report)
             self._look()
 
     def take_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
@@ -162,34 +195,36 @@ class SimService:
 
     def step(self) -> None:
         """Let the service run a step, carry out the outputs of this step, and set the service's timer."""
-        node, world, loop = self._node, self._node.world, self.loop
-        if loop is None or not node.running("service"):
+        machine, loop = self._machine, self.loop
+        if loop is None or not machine.running("service"):
             return
-        loop.step(node.clock())
+        loop.step(machine.clock())
         for output in loop.take():
             match output:
                 case Order() | Renewal():
-                    node.channel.send(output)
+                    self._channel.send(output)
                 case StoreRequest(id=number, request=request):
                     self._store_request(number, request)
                 case HostCommand(group=group, command=command):
-                    node.host.send(group, command)
+                    self._host.send(group, command)
                 case Note(rule=rule, branch=branch):
-                    world.counts[(rule, branch)] += 1
+                    self._timeline.counts[(rule, branch)] += 1
                 case ReplicaOrder():
                     pass  # the simulated groups have no replicas: `simulator.replication` tests these rules
                 case Prepare() | NeedHost() | Settled():
                     pass
                 case Decided(assignment=assignment):
-                    world.trace(node.number, f"assigns {assignment.group} to {assignment.owner} ({assignment.cause})")
+                    self._timeline.trace(
+                        machine.number, f"assigns {assignment.group} to {assignment.owner} ({assignment.cause})"
+                    )
         if self.loop is not loop:
             return
-        self._stepped_at = node.clock()
+        self._stepped_at = machine.clock()
         self._wait()
 
     def _look(self) -> None:
         """Run a step if something has changed or is due, or if the last step was long ago."""
-        loop, now = self.loop, self._node.clock()
+        loop, now = self.loop, self._machine.clock()
         if loop is None or loop.needs_step(now) or now - self._stepped_at >= QUIET_STEP_S:
             self.step()
         else:
@@ -197,33 +232,33 @@ class SimService:
 
     def _wait(self) -> None:
         """Tell the sentinel that the service makes progress, and set the timer."""
-        node, loop = self._node, self.loop
-        if loop is None or not node.running("service"):
+        machine, loop = self._machine, self.loop
+        if loop is None or not machine.running("service"):
             return
-        node.channel.send(None)
-        now, timings = node.clock(), node.world.options.timings
+        self._channel.send(None)
+        now, timings = machine.clock(), self._options.timings
         beat = now + (timings.heartbeat_s if loop.needs_step(now) else timings.progress_interval_s)
         self._set_timer(beat if loop.deadline is None else min(beat, loop.deadline))
 
     def _set_timer(self, local: float) -> None:
         self._timer += 1
-        node, world = self._node, self._node.world
-        timer, generation, service_generation = self._timer, node.generation, self.generation
+        machine = self._machine
+        timer, generation, service_generation = self._timer, machine.generation, self.generation
 
         def fire() -> None:
-            if timer == self._timer and generation == node.generation and service_generation == self.generation:
-                node.when_running("service", self._look)
+            if timer == self._timer and generation == machine.generation and service_generation == self.generation:
+                machine.when_running("service", self._look)
 
-        world.at(max(world.now + 1e-5, node.true_time(local)), fire)
+        self._timeline.at(max(self._timeline.now + 1e-5, machine.true_time(local)), fire)
 
     # ---------------------------------------------------------------- database
 
     def _store_request(self, number: int, request: Request) -> None:
-        node, generation, sent = self._node, self.generation, self._node.clock()
+        machine, generation, sent = self._machine, self.generation, self._machine.clock()
 
         def take(outcome: Outcome) -> None:
             if self.loop is not None and self.generation == generation:
-                self.loop.outcome(number, outcome, node.clock())
+                self.loop.outcome(number, outcome, machine.clock())
                 self.step()
 
         def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
@@ -233,12 +268,12 @@ class SimService:
                 self._count_older(result)
             else:
                 outcome = NotExecuted() if sure or isinstance(request, ReadRequest) else Unknown()
-            node.when_running("service", lambda: take(outcome))
+            machine.when_running("service", lambda: take(outcome))
 
         if isinstance(request, CommitRequest):
-            node.world.store.commit(node.number, request.guards, request.writes, made)
+            self._store.commit(machine.number, request.guards, request.writes, made)
         else:
-            node.world.store.read(node.number, request.keys, made)
+            self._store.read(machine.number, request.keys, made)
 
     def _count_older(self, result: Snapshot | Committed) -> None:
         """Count that rule 9 was needed, if an answer of the database is older than what the service already knows."""
@@ -247,54 +282,51 @@ class SimService:
         authority = self.loop.view.authority
         items = result.items if isinstance(result, Snapshot) else result.current
         if any(item.mod_revision < authority._revisions.get(item.key, 0) for item in items):
-            self._node.world.counts[(9, "older answer not adopted")] += 1
+            self._timeline.counts[(9, "older answer not adopted")] += 1
 
     def _read_all(self) -> None:
-        node, generation = self._node, self.generation
+        machine, generation = self._machine, self.generation
 
         def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
             del sure
-            node.world.troubles.interrupt(node.number)
+            self._troubles.interrupt(machine.number)
             if self.loop is None or self.generation != generation:
                 return
             if not isinstance(result, Snapshot):
-                node.world.after(
-                    READ_PAUSE_S, lambda: self._read_all() if self.generation == generation else None, node
-                )
+                machine.after(READ_PAUSE_S, lambda: self._read_all() if self.generation == generation else None)
                 return
             self.loop.read_all(result.position, result.items)
             self.watched_revision = result.position.revision
             self.step()
             self.poke_watch()
-            node.host.connect()  # only after this read the service knows the group of each resource
+            self._host.connect()  # only after this read the service knows the group of each resource
 
-        node.world.store.read(
-            node.number, None, lambda result, *, sure: node.when_running("service", lambda: made(result, sure=sure))
+        self._store.read(
+            machine.number,
+            None,
+            lambda result, *, sure: machine.when_running("service", lambda: made(result, sure=sure)),
         )
 
     def poke_watch(self) -> None:
         """Let the service's watch deliver new changes, after a delay or when the node reaches the database."""
         if self._watch_pending or self.loop is None or self.watched_revision == 0:
             return
-        world = self._node.world
-        self._deliver_after(world.chance.uniform(0.3, 1.5) * world.options.store_delay_s)
+        self._deliver_after(self._timeline.chance.uniform(0.3, 1.5) * self._options.store_delay_s)
 
     def _deliver_after(self, delay: float) -> None:
         self._watch_pending = True
         generation = self.generation
-        self._node.world.after(
-            delay, lambda: self._deliver_watch() if self.generation == generation else None, self._node
-        )
+        self._machine.after(delay, lambda: self._deliver_watch() if self.generation == generation else None)
 
     def _deliver_watch(self) -> None:
         self._watch_pending = False
-        node, loop = self._node, self.loop
+        machine, loop = self._machine, self.loop
         if loop is None or self.watched_revision == 0:
             return
-        if not node.running("service") or not node.world.store.reached_by(node.number):
+        if not machine.running("service") or not self._store.reached_by(machine.number):
             self._deliver_after(WATCH_RETRY_S)
             return
-        for batch in node.world.engine.changes_after(self.watched_revision, ""):
+        for batch in self._engine.changes_after(self.watched_revision, ""):
             loop.watched(batch.position, batch.changes)
             self.watched_revision = batch.position.revision
         self.step()

@@ -8,7 +8,9 @@ member that the process runs.
 from __future__ import annotations
 
 from collections.abc import Coroutine
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
+
+from twins.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
@@ -22,11 +24,10 @@ from quorate.core.quorum.storage_claims import (
     wanted_mode,
 )
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
-
-if TYPE_CHECKING:
-    from twins.quorum_storage_memory import MemoryControl, MemoryStorage
-
-    from simulator.node import SimNode
+from simulator.connections import Media
+from simulator.machine import Machine
+from simulator.options import Options
+from simulator.service_process import SimService
 
 T = TypeVar("T")
 RESTART_S = 0.3
@@ -38,9 +39,21 @@ STEPS_MOST = 8
 class SimStorageProcess:
     """Simulates the process of one node that controls the quorum storage, if the cluster has one."""
 
-    def __init__(self, node: SimNode, storage: MemoryStorage | None) -> None:
-        self._node = node
+    def __init__(
+        self,
+        machine: Machine,
+        storage: MemoryStorage | None,
+        *,
+        options: Options,
+        media: Media,
+        service: SimService,
+    ) -> None:
+        self._machine = machine
         self._storage = storage
+        self._options = options
+        self._media = media
+        self._service = service
+        self._timeline = machine.timeline
         self._generation = 0
         self._timer = 0
         self._keeping: StorageControl | None = None
@@ -52,7 +65,7 @@ class SimStorageProcess:
     @property
     def member_runs(self) -> bool:
         """True if the quorum resource's member runs on this node, and this node still controls the quorum storage."""
-        if self._storage is None or self._control is None or not self._started or not self._node.powered:
+        if self._storage is None or self._control is None or not self._started or not self._machine.powered:
             return False
         claim = self._storage.claim
         return claim is not None and claim.start == self._control.claim.start
@@ -64,13 +77,11 @@ class SimStorageProcess:
 
     def start(self) -> None:
         """Start the process that controls the quorum storage, as the sentinel does."""
-        if self._storage is None or not self._node.powered or self._keeping is not None:
+        if self._storage is None or not self._machine.powered or self._keeping is not None:
             return
         self._generation += 1
-        self._keeping = StorageControl(
-            self._node.world.options.timings, lock_ends_with_holder=self._storage.lock_ends_with_holder
-        )
-        self._alone_since = self._node.clock()
+        self._keeping = StorageControl(self._options.timings, lock_ends_with_holder=self._storage.lock_ends_with_holder)
+        self._alone_since = self._machine.clock()
         self._step_after(0.0)
 
     def die(self, *, restart: bool = True) -> None:
@@ -79,31 +90,31 @@ class SimStorageProcess:
             return
         self._generation += 1
         self._keeping, self._control, self._started = None, None, False
-        self._storage.drop(self._node.number)
-        self._node.world.media.settle(self._node.world.now)
+        self._storage.drop(self._machine.number)
+        self._media.settle(self._timeline.now)
         if restart:
-            self._node.world.after(RESTART_S, self.start, self._node)
+            self._machine.after(RESTART_S, self.start)
 
     # ---------------------------------------------------------------- steps
 
     def _step_after(self, delay_s: float) -> None:
         self._timer += 1
-        generation, timer, node = self._generation, self._timer, self._node
+        machine, generation, timer = self._machine, self._generation, self._timer
 
         def fire() -> None:
             if generation == self._generation and timer == self._timer:
-                node.when_running("kernel", lambda: self._step() if generation == self._generation else None)
+                machine.when_running("kernel", lambda: self._step() if generation == self._generation else None)
 
-        node.world.after(max(delay_s, 1e-4), fire, node)
+        machine.after(max(delay_s, 1e-4), fire)
 
     def _step(self) -> None:
-        node, keeping = self._node, self._keeping
+        machine, keeping = self._machine, self._keeping
         if keeping is None:
             return
         self._take_order(keeping)
         for _ in range(STEPS_MOST):
-            now = node.clock()
-            action = keeping.step(now, node.lease_until)
+            now = machine.clock()
+            action = keeping.step(now, machine.lease_until)
             match action:
                 case None:
                     break
@@ -121,35 +132,35 @@ class SimStorageProcess:
                     self._generation += 1  # the new generation cancels a start of the member that is in progress
                     keeping.ended(now, after_s=1e3)
                 case ReleaseControl(reason=reason):
-                    node.world.trace(node.number, f"gives up the quorum storage: {reason}")
-                    node.world.counts[(0, f"quorum storage given up: {reason}")] += 1
+                    self._timeline.trace(machine.number, f"gives up the quorum storage: {reason}")
+                    self._timeline.counts[(0, f"quorum storage given up: {reason}")] += 1
                     self._let_go(keeping, now)
-        node.world.media.settle(node.world.now)
-        self._step_after(min(keeping.deadline(node.clock()) - node.clock(), node.world.options.timings.heartbeat_s))
+        self._media.settle(self._timeline.now)
+        self._step_after(min(keeping.deadline(machine.clock()) - machine.clock(), self._options.timings.heartbeat_s))
 
     def _start_member(self, generation: int) -> None:
-        delay = self._node.world.chance.uniform(START_LEAST_S, START_MOST_S)
-        self._node.world.after(delay, lambda: self._has_started(generation), self._node)
+        delay = self._timeline.chance.uniform(START_LEAST_S, START_MOST_S)
+        self._machine.after(delay, lambda: self._has_started(generation))
 
     def _has_started(self, generation: int) -> None:
         if generation == self._generation and self._keeping is not None and self._keeping.runs:
             self._started = True
-            self._node.world.media.settle(self._node.world.now)
+            self._media.settle(self._timeline.now)
 
     def _take_order(self, keeping: StorageControl) -> None:
-        node, loop = self._node, self._node.service.loop
+        machine, loop = self._machine, self._service.loop
         if loop is None:
             return  # without a service, the last order stays in force
         report = loop.sentinel_report
         if report is None or any(heard.up and not heard.silent for heard in report.heard):
-            self._alone_since = node.clock()
+            self._alone_since = machine.clock()
         keeping.mode = wanted_mode(
             here=True,
             leaving=loop.membership.leaving,
-            lease_held=node.clock() < node.lease_until,
+            lease_held=machine.clock() < machine.lease_until,
             may_run=True,
-            alone_for_s=node.clock() - self._alone_since,
-            timings=node.world.options.timings,
+            alone_for_s=machine.clock() - self._alone_since,
+            timings=self._options.timings,
         )
 
     # ---------------------------------------------------------------- the storage
@@ -157,7 +168,7 @@ class SimStorageProcess:
     def _look(self, keeping: StorageControl, now: float) -> None:
         assert self._storage is not None
         try:
-            seen = _now(self._storage.access_for(self._node.number).evidence())
+            seen = _now(self._storage.access_for(self._machine.number).evidence())
         except StorageLost:
             keeping.claim_read(None, now)
             return
@@ -166,16 +177,16 @@ class SimStorageProcess:
         keeping.claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), now)
 
     def _claim(self, keeping: StorageControl, now: float, still: Claim | None) -> None:
-        node = self._node
+        machine = self._machine
         assert self._storage is not None
-        way = self._storage.access_for(node.number)
+        way = self._storage.access_for(machine.number)
         try:
-            self._control = _now(way.claim("c", node.number, unchanged_claim=still, newest=Progress()))
+            self._control = _now(way.claim("c", machine.number, unchanged_claim=still, newest=Progress()))
         except (ClaimRefused, StorageLost):
             keeping.refused(now)
             return
-        node.world.trace(node.number, "controls the quorum storage")
-        node.world.counts[(0, "quorum storage claimed")] += 1
+        self._timeline.trace(machine.number, "controls the quorum storage")
+        self._timeline.counts[(0, "quorum storage claimed")] += 1
         keeping.claimed(now, now)
 
     def _renew(self, keeping: StorageControl, now: float) -> None:

@@ -5,20 +5,28 @@ The data of the database are in `twins.store_engine`. `media` decides which node
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable, Mapping, Sequence
+from typing import Protocol
+
+from twins.store_engine import MemoryEngine
 
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.membership import MemberRecord
 from quorate.model.records import Committed, Guard, Put, Snapshot, Write
 from quorate.model.resources.workload import GroupIntent
-
-if TYPE_CHECKING:
-    from simulator.world import World
+from simulator.checkers import Checker
+from simulator.connections import Media
+from simulator.fault_effects import Troubles
+from simulator.machine import Machine
+from simulator.options import Chaos, Options
+from simulator.timeline import Timeline
 
 REFUSAL_PAUSE_S = 0.02
 """How long a node waits after the database refused a request, in seconds, as in `node.store_client.RETRY_PAUSE_S`."""
+
+MemberChange = tuple[MemberRecord | None, MemberRecord]
+"""A member record before and after a transaction."""
 
 
 class Made(Protocol):
@@ -35,7 +43,19 @@ class Made(Protocol):
 class SimStore:
     """Simulates how all nodes reach one database."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(
+        self,
+        timeline: Timeline,
+        *,
+        options: Options,
+        chaos: Callable[[], Chaos],
+        checker: Checker,
+        troubles: Troubles,
+        media: Media,
+        engine: MemoryEngine,
+        machines: Mapping[int, Machine],
+        on_commit: Callable[[Sequence[MemberChange]], None],
+    ) -> None:
         self.answer_delay: dict[int, float] = {}
         """For each node: the additional delay of the database's answers to it, in seconds. Stories set these delays."""
         self.read_script: Callable[[int], None] | None = None
@@ -47,25 +67,32 @@ class SimStore:
         "slow", it is executed at once, but answered only when the caller's time limit ends. With an empty text, the
         transaction is executed as usual.
         """
-        self._world = world
+        self._timeline = timeline
+        self._options = options
+        self._chaos = chaos
+        self._checker = checker
+        self._troubles = troubles
+        self._media = media
+        self._engine = engine
+        self._machines = machines
+        self._on_commit = on_commit
 
     def reached_by(self, node: int) -> bool:
         """Return True if the database would answer `node` now."""
-        return self._world.media.reaches_store(node, self._world.now)
+        return self._media.reaches_store(node, self._timeline.now)
 
     # ---------------------------------------------------------------- requests
 
     def read(self, node: int, wanted: Sequence[str] | None, made: Made) -> None:
         """Read the keys in `wanted` from the database, or all keys if `wanted` is None."""
-        world = self._world
 
-        limit_s = world.options.timings.store_read_limit_s
+        limit_s = self._options.timings.store_read_limit_s
 
         def execute() -> None:
             if not self.reached_by(node):
                 self._fail(node, self._refusal_delay(limit_s), made, sure=True)
                 return
-            snapshot = world.engine.read(prefixes=[""]) if wanted is None else world.engine.read(keys=wanted)
+            snapshot = self._engine.read(prefixes=[""]) if wanted is None else self._engine.read(keys=wanted)
             self._answer(node, snapshot, made, limit_s)
             if self.read_script is not None:
                 self.read_script(node)
@@ -77,9 +104,8 @@ class SimStore:
 
         The answer may be lost, and the transaction may be executed after its caller gave up (rule 8).
         """
-        world = self._world
-        limit_s = world.options.timings.store_commit_limit_s
-        late = world.chance.random() < world.chaos.executed_late
+        limit_s = self._options.timings.store_commit_limit_s
+        late = self._timeline.chance.random() < self._chaos().executed_late
         fate = self.commit_script(node, writes) if self.commit_script is not None else ""
         if fate == "never":
             self._fail(node, limit_s, made)
@@ -87,20 +113,20 @@ class SimStore:
 
         def execute() -> None:
             if not self.reached_by(node):
-                sure = world.chance.random() < 0.5
+                sure = self._timeline.chance.random() < 0.5
                 if not sure:
                     self._execute_late(guards, writes)
                 self._fail(node, self._refusal_delay(limit_s), made, sure=sure)
                 return
             result = self.execute(guards, writes)
             if fate == "slow":
-                world.troubles.interrupt(node, limit_s)
+                self._troubles.interrupt(node, limit_s)
                 self._later(node, limit_s, lambda: made(result, sure=True))
             else:
                 self._answer(node, result, made, limit_s)
 
         if late or fate == "late":
-            world.counts[(8, "executed late")] += 1
+            self._timeline.counts[(8, "executed late")] += 1
             self._execute_late(guards, writes, surely=fate == "late")
             self._fail(node, limit_s, made)
         else:
@@ -112,95 +138,67 @@ class SimStore:
         A request to a leader that died is lost, so its caller waits for the whole time limit. As soon as the members
         know that they have no leader, they refuse requests quickly.
         """
-        if self._world.media.knows_no_leader(self._world.now):
-            return self._world.chance.uniform(1.0, 2.0) * REFUSAL_PAUSE_S
+        if self._media.knows_no_leader(self._timeline.now):
+            return self._timeline.chance.uniform(1.0, 2.0) * REFUSAL_PAUSE_S
         return limit_s
 
     def _later(self, node: int, delay: float, action: Callable[[], None]) -> None:
-        self._world.after(delay, action, self._world.nodes[node])
+        self._machines[node].after(delay, action)
 
     def _delay(self) -> float:
-        return self._world.chance.uniform(0.3, 1.5) * self._world.options.store_delay_s
+        return self._timeline.chance.uniform(0.3, 1.5) * self._options.store_delay_s
 
     def _fail(self, node: int, delay: float, made: Made, *, sure: bool = False) -> None:
         """Let a request fail after `delay` seconds, and record that the node does not reach the database until then."""
-        self._world.troubles.interrupt(node, delay)
+        self._troubles.interrupt(node, delay)
         self._later(node, delay, lambda: made(None, sure=sure))
 
     def _answer(self, node: int, result: Snapshot | Committed, made: Made, limit_s: float) -> None:
-        world = self._world
-        if world.chance.random() < world.chaos.answer_lost:
-            world.counts[(8, "answer lost")] += 1
+        if self._timeline.chance.random() < self._chaos().answer_lost:
+            self._timeline.counts[(8, "answer lost")] += 1
             self._fail(node, limit_s, made)
         else:
             delay = self._delay() + self.answer_delay.get(node, 0.0)
             if node in self.answer_delay:
-                world.troubles.interrupt(node, delay)
+                self._troubles.interrupt(node, delay)
             self._later(node, delay, lambda: made(result, sure=True))
 
     def _execute_late(self, guards: Sequence[Guard], writes: Sequence[Write], *, surely: bool = False) -> None:
         """Execute a transaction after its caller gave up, if the database then has a leader, or never."""
-        world = self._world
-        if not surely and world.chance.random() < 0.3:
+        if not surely and self._timeline.chance.random() < 0.3:
             return
-        delay = world.chance.uniform(0.1, 1.0) * world.chaos.late_s
+        delay = self._timeline.chance.uniform(0.1, 1.0) * self._chaos().late_s
 
         def execute() -> None:
-            world.media.settle(world.now)
-            if world.media.leader and self.execute(guards, writes).succeeded:
-                world.disturb(0.0)
+            self._media.settle(self._timeline.now)
+            if self._media.leader and self.execute(guards, writes).succeeded:
+                self._timeline.disturb(0.0)
 
-        world.at(world.now + delay, execute)
+        self._timeline.at(self._timeline.now + delay, execute)
 
     # ---------------------------------------------------------------- execution
 
     def execute(self, guards: Sequence[Guard], writes: Sequence[Write]) -> Committed:
         """Execute a transaction now, check its effect on nodes and groups, and let the services' watches deliver it."""
-        world = self._world
         touched = [write.key for write in writes if write.key.startswith(keys.MEMBER)]
         before = {
             item.key: decode(item.value, MemberRecord, item.key)
-            for item in (world.engine.read(keys=touched).items if touched else ())
+            for item in (self._engine.read(keys=touched).items if touched else ())
         }
         desired = self._desired_states(writes)
-        result = world.engine.commit(guards, writes)
+        result = self._engine.commit(guards, writes)
         for group, after in self._desired_states(writes).items():
-            world.checker.intent_changed(group, desired.get(group, after), after, world.now)
+            self._checker.intent_changed(group, desired.get(group, after), after, self._timeline.now)
         if not result.succeeded:
-            world.counts[(14, "refused by a guard")] += 1
+            self._timeline.counts[(14, "refused by a guard")] += 1
         if result.succeeded and writes:
-            world.replicate()
-            for write in writes:
-                if isinstance(write, Put) and write.key.startswith(keys.MEMBER):
-                    self._observe(before.get(write.key), decode(write.value, MemberRecord, write.key))
-            for node in world.nodes.values():
-                node.service.poke_watch()
+            members = (write for write in writes if isinstance(write, Put) and write.key.startswith(keys.MEMBER))
+            self._on_commit([(before.get(put.key), decode(put.value, MemberRecord, put.key)) for put in members])
         return result
 
     def _desired_states(self, writes: Sequence[Write]) -> dict[str, tuple[bool, dict[str, bool]]]:
         """Return the desired states of all groups whose intents are in `writes`."""
         touched = [write.key for write in writes if write.key.startswith(keys.INTENT_GROUP)]
-        items = self._world.engine.read(keys=touched).items if touched else ()
+        items = self._engine.read(keys=touched).items if touched else ()
         found = ((item.key, decode(item.value, GroupIntent, item.key)) for item in items)
         return {key.removeprefix(keys.INTENT_GROUP): (one.persistent_state, one.own_states) for key, one in found}
-
-    def _observe(self, before: MemberRecord | None, after: MemberRecord) -> None:
-        world = self._world
-        world.trace(
-            after.node, f"is recorded as {after.state} {after.incarnation} {after.suspicion or ''} {after.proof}"
-        )
-        if before is None or before.state != "up":
-            return
-        if after.state == "up" and after.incarnation == before.incarnation:
-            return
-        asks = bool(world.engine.read(keys=[keys.join(after.node)]).items)
-        if after.state == "down" and after.proof not in {"released", "confirmed"} and not asks:
-            world.checker.put_out(after.node, world.now)
-        node = world.nodes[after.node]
-        loop = node.sentinel.loop
-        same = node.powered and loop is not None and loop.lease.order.incarnation == before.incarnation
-        has_lease = same and node.clock() < node.lease_until and node.running("sentinel")
-        # Resources that only a watchdog can end may run until the watchdog resets the node. The checkers notice if
-        # these resources start on another node before the reset.
-        same = same and not world.options.watchdog_s
-        world.checker.declared_down(after.node, world.now, same_life=same, holds_lease=has_lease)

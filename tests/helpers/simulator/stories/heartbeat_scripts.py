@@ -19,7 +19,7 @@ def _an_owner(world: World) -> int:
 def _lose_power(world: World, victim: int) -> None:
     """Switch a node off until the end of the story, and check that its groups run on other nodes in time."""
     world.troubles.affect([victim], world.options.end_s)
-    world.power_off(world.nodes[victim])
+    world.nodes[victim].power_off()
     limit_s = world.options.timings.takeover_bound_s + 2 * world.options.timings.declaration_wait_s + 1.0
 
     def look() -> None:
@@ -49,8 +49,8 @@ def replayed(world: World) -> None:
 
     def restart(victim: int) -> None:
         world.troubles.affect([victim])
-        world.power_off(world.nodes[victim])
-        world.power_on(world.nodes[victim])
+        world.nodes[victim].power_off()
+        world.nodes[victim].power_on()
 
     for index, victim in enumerate(world.nodes):
         world.at(5.0 + 3.5 * index, lambda victim=victim: restart(victim))  # type: ignore[misc]

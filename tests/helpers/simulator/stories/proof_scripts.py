@@ -7,7 +7,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
-from simulator.node import ProcessName
+from simulator.machine import ProcessName
 from simulator.stories.scripts import confirm, coordinator, isolate
 from simulator.world import World
 
@@ -33,7 +33,7 @@ def proved_later(world: World) -> None:
         acting, victim = coordinator(world), _bystander(world)
         owned = {group for group, _ in world.nodes[victim].host.states}
         world.troubles.affect([victim])
-        world.power_off(world.nodes[victim])
+        world.nodes[victim].power_off()
 
         def look() -> None:
             assert owned <= world.offline_groups().keys(), (
@@ -80,7 +80,7 @@ def one_after_the_other(world: World) -> None:
     def kill() -> None:
         victim = _bystander(world)
         world.troubles.affect([victim])
-        world.power_off(world.nodes[victim])
+        world.nodes[victim].power_off()
 
     def look() -> None:
         assert world.offline_groups(), "the second lost node was declared down in spite of the expulsion limit"

@@ -45,8 +45,8 @@ def leave(world: World, node: int) -> None:
 def restart(world: World, node: int) -> None:
     """Switch a node off and on again."""
     world.troubles.affect([node])
-    world.power_off(world.nodes[node])
-    world.power_on(world.nodes[node])
+    world.nodes[node].power_off()
+    world.nodes[node].power_on()
 
 
 def three_of_five(world: World) -> None:
@@ -76,9 +76,9 @@ def start_during_restart(world: World) -> None:
         acting = coordinator(world)
         other = next(n for n in world.nodes if n != acting)
         world.troubles.affect([other])
-        world.power_off(world.nodes[other])
+        world.nodes[other].power_off()
         world.at(world.now + 3.0, world.nodes[acting].service.die)
-        world.at(world.now + 3.01, lambda: world.power_on(world.nodes[other]))
+        world.at(world.now + 3.01, world.nodes[other].power_on)
 
     world.at(6.0, act)
 
@@ -109,7 +109,7 @@ def death_and_election(world: World) -> None:
     def kill() -> None:
         leader = world.media.leader = coordinator(world)
         world.troubles.affect([leader])
-        world.power_off(world.nodes[leader])
+        world.nodes[leader].power_off()
 
     world.at(6.0, kill)
 
@@ -128,7 +128,7 @@ def confirmed_off(world: World) -> None:
             isolate(world, victim)
         else:
             world.troubles.affect([victim])
-            world.power_off(world.nodes[victim])
+            world.nodes[victim].power_off()
         world.at(world.now, lambda: confirm(world, acting, victim))
 
     world.at(6.0, die)
@@ -168,7 +168,7 @@ def split_vote(world: World) -> None:
         world.media.split_votes = 1
         leader = world.media.leader = coordinator(world)
         world.troubles.affect([leader])
-        world.power_off(world.nodes[leader])
+        world.nodes[leader].power_off()
 
     world.at(6.0, kill)
 

@@ -50,7 +50,7 @@ def holder_dies(world: World) -> None:
     def begin() -> None:
         victim = world.nodes[holder(world)]
         world.troubles.affect(list(world.nodes))
-        world.power_off(victim)
+        victim.power_off()
         timings = world.options.timings
         limit_s = timings.takeover_bound_s + EXTRA_S
         if world.options.storage == "claim":  # the survivor's lease ends while it watches the claim
@@ -59,7 +59,7 @@ def holder_dies(world: World) -> None:
             world.now + limit_s,
             lambda: _online(world, "the holder of the storage lost power"),
         )
-        world.at(world.now + 6.0, lambda: world.power_on(victim))
+        world.at(world.now + 6.0, victim.power_on)
 
     world.at(8.0, begin)
 
@@ -70,12 +70,12 @@ def older_data_starts_first(world: World) -> None:
     def first() -> None:
         older = world.nodes[2]
         world.troubles.affect(list(world.nodes))
-        world.power_off(older)
-        world.at(world.now + 4.0, lambda: world.power_off(world.nodes[1]))
-        world.at(world.now + 5.0, lambda: world.power_on(older))
+        older.power_off()
+        world.at(world.now + 4.0, world.nodes[1].power_off)
+        world.at(world.now + 5.0, older.power_on)
         limit_s = world.options.service_start_s * 2 + recovery_bound_s(world.options.timings) + EXTRA_S
         world.at(world.now + 5.0 + limit_s, lambda: _online(world, "the node with older data is alone"))
-        world.at(world.now + 5.0 + limit_s, lambda: world.power_on(world.nodes[1]))
+        world.at(world.now + 5.0 + limit_s, world.nodes[1].power_on)
 
     world.at(8.0, first)
 
@@ -142,7 +142,7 @@ def nodes_that_left_take_the_storage(world: World) -> None:
     def begin() -> None:
         for n in away:
             leave(world, n)
-            world.at(world.now + 1.5, lambda n=n: world.power_off(world.nodes[n]))  # type: ignore[misc]
+            world.at(world.now + 1.5, world.nodes[n].power_off)
         world.at(world.now + 4.0, swap)
 
     def formed() -> None:
@@ -161,7 +161,7 @@ def nodes_that_left_take_the_storage(world: World) -> None:
                 for network in world.options.networks:
                     cut(world, one, other, network)
         for n in away:
-            world.power_on(world.nodes[n])
+            world.nodes[n].power_on()
         world.at(world.now + 7.9, formed)
         world.at(world.now + 8.0, world.media.heal)
         world.at(world.now + 8.0, world.storage.cut_off.clear)
@@ -175,10 +175,10 @@ def witness_owner_dies(world: World) -> None:
     def begin() -> None:
         victim = world.nodes[next(iter(world.checker.acting))]
         world.troubles.affect(list(world.nodes))
-        world.power_off(victim)
+        victim.power_off()
         limit_s = world.options.timings.takeover_bound_s + EXTRA_S
         world.at(world.now + limit_s, lambda: _online(world, "a node lost power"))
-        world.at(world.now + 6.0, lambda: world.power_on(victim))
+        world.at(world.now + 6.0, victim.power_on)
 
     world.at(8.0, begin)
 

@@ -154,14 +154,14 @@ def older_disk(world: World) -> None:
     def begin() -> None:
         away, older, other = sorted(world.nodes)
         world.troubles.affect(list(world.nodes), 30.0)
-        world.power_off(world.nodes[away])
+        world.nodes[away].power_off()
 
         def all_off() -> None:
             for node in world.nodes.values():
-                world.power_off(node)
+                node.power_off()
             world.nodes[older].disk.put_back(0.5)
             for n, at in ((older, 1.0), (away, 1.0), (other, 1.5)):
-                world.at(world.now + at, lambda n=n: world.power_on(world.nodes[n]))  # type: ignore[misc]
+                world.at(world.now + at, world.nodes[n].power_on)
 
         world.at(world.now + 5.0, all_off)
 
