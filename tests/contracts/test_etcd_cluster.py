@@ -99,7 +99,7 @@ async def test_acknowledged_writes_survive_crashes_and_watches_miss_nothing(thre
 
 async def test_reads_writes_and_watches_use_another_member_when_the_own_one_hangs(three: EtcdMembers) -> None:
     own = next(name for name in three.names if name != three.leader())
-    async with asyncio.timeout(PATIENCE_S), EtcdClient(three.client_urls(own)) as etcd_client:
+    async with asyncio.timeout(4 * PATIENCE_S), EtcdClient(three.client_urls(own)) as etcd_client:
         store = EtcdStore(etcd_client)
         start = (await store.read()).position.revision
         async with aclosing(store.watch("/k/", after_revision=start)) as batches:

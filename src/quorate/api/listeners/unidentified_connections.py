@@ -147,9 +147,8 @@ class _TlsConnection(SSLProtocol):
 
     max_size = 1 << 15
 
-    @override
     def _get_app_transport(self) -> _SSLProtocolTransport:
-        transport = super()._get_app_transport()
+        transport: _SSLProtocolTransport = super()._get_app_transport()  # type: ignore[misc]
         transport.__class__ = _TlsTransport
         return transport
 
