@@ -1,6 +1,6 @@
 """Eviction on real nodes with a real etcd: of a node that never started, of a dead one, and of one that is up.
 
-The tests depend on each other: each one begins with the nodes that the previous test has left of three.
+Each test can run alone. The first one needs three new nodes, and the last one leaves only one.
 """
 
 from __future__ import annotations
@@ -12,10 +12,11 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output, voters_up
+from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output, run_program, shown, voters_up
 from real_nodes.under_watch import until
 
 from quorate.adapters import pki
+from quorate.client.tls_socket import TlsSocket
 from quorate.files import key_names
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
@@ -24,6 +25,7 @@ from quorate.lab.scenario import PROGRAM
 pytestmark = pytest.mark.etcd
 
 LIMIT_S = 60.0
+REFUSALS = {"SSLV3_ALERT_BAD_CERTIFICATE", "TLSV1_ALERT_UNKNOWN_CA"}
 
 
 @pytest.fixture(scope="module")
@@ -56,25 +58,43 @@ def ended(lab: Lab, number: int) -> bool:
     return not lab.backend.processes(lab.machine(number)) and not (root(lab, number) / "var/lib/quorate").exists()
 
 
+def without_node3(lab: Lab) -> None:
+    """Evict node3 unless an earlier test has done so. Wait until a machine can join."""
+    quorate_output(lab, 1, "cluster", "set", "AddEvictDelay=0")
+    if "node3" in node_states(lab, 1):
+        quorate_output(lab, 1, "node", "evict", "node3", "--wait")
+    until("the machine has stepped aside", lambda: ended(lab, 3), LIMIT_S)
+
+    def has_new_keys() -> bool:
+        status = shown(lab, "cluster", "status")
+        return bool(status) and "keys_being_replaced" not in str(status["problems"])
+
+    until("the keys are replaced", has_new_keys, LIMIT_S)  # two voters have no majority while one of them restarts
+
+
 def accepted(lab: Lab, number: int) -> str:
     """Return the certificate authorities that the database of a node accepts."""
     return (root(lab, number) / "var/lib/quorate/pki/node-ca.pem").read_text()
 
 
-def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[bool]:
-    """Return whether the database of a node accepts this certificate: from a client, and from a member."""
+def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[bool | None]:
+    """Return whether the database of a node accepts this certificate: from a client, and from a member.
+
+    Only an alert of TLS is a refusal. None means that there is no answer, for example because the database restarts.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.load_cert_chain(certificate, key)
-    found = []
+    context.sslsocket_class = TlsSocket
+    found: list[bool | None] = []
     for port in (7402, 7403):
         address = (lab.machine(number).loopback_address, port)
         try:
             with socket.create_connection(address, timeout=10) as connection, context.wrap_socket(connection) as server:
                 server.sendall(b"GET /version HTTP/1.1\r\nHost: store\r\nConnection: close\r\n\r\n")
-                found.append(server.recv(12) == b"HTTP/1.1 200")
-        except (ssl.SSLError, ConnectionError):
-            found.append(False)
+                found.append(server.recv(12) == b"HTTP/1.1 200" or None)
+        except OSError as problem:
+            found.append(False if getattr(problem, "reason", "") in REFUSALS else None)
     return found
 
 
@@ -122,25 +142,26 @@ def test_evicted_node_that_is_up_moves_its_groups_away_and_leaves_the_cluster(la
     with pytest.raises(subprocess.TimeoutExpired) as waited:
         backends.run(lab.backend, lab.machine(3), words, limit_s=3.0, capture=True)
     assert b"the next machine can join in" in (waited.value.stderr or b"")
-    quorate_output(lab, 1, "cluster", "set", "AddEvictDelay=0")
 
 
 def test_node_that_joined_and_never_started_can_be_evicted(lab: Lab) -> None:
+    without_node3(lab)
     join(lab, 3, 1)
-    assert node_states(lab, 2)["node3"] == "down"
-    number = json.loads(quorate_output(lab, 1, "node", "show", "node3", "--json"))["number"]
-    assert number == 4, "numbers are never used again"
+    assert node_states(lab, 1)["node3"] == "down"
+    number = shown(lab, "node", "show", "node3")["number"]
+    assert number > 3, "the numbers of the first three nodes are never used again"
     quorate_output(lab, 1, "node", "evict", "node3", "--wait")
-    assert "node3" not in node_states(lab, 2)
+    assert node_states(lab, 1).keys() == {"node1", "node2"}
     ran = quorate(lab, 3, "node", "run")  # the node learns of its eviction, reports it and exits
     assert ran.returncode == 0
     assert "not a node any more" in ran.stderr
-    assert "quorate.retired-node-4" in kept(lab, 3)
+    assert f"quorate.retired-node-{number}" in kept(lab, 3)
 
 
 @pytest.mark.soak
 def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(lab: Lab, tmp_path: Path) -> None:
-    if "node3" not in node_states(lab, 1):  # the tests before this one evict it, and the soak leaves them out
+    if "node3" not in node_states(lab, 1):
+        without_node3(lab)
         join(lab, 3, 1)
         lab.recipe(lambda _: None, PROGRAM).run(lab.machine(3))
     until_voting(lab, "node1", "node2", "node3")
@@ -170,10 +191,12 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
 @pytest.mark.soak
 @pytest.mark.conformance("ND-17")
 def test_coordinator_can_be_evicted_but_the_last_node_cannot(lab: Lab) -> None:
+    without_node3(lab)
+    run_program(lab, "kept", "/bin/sleep 86393.5", "--preferred", "node1", resource="kept")
     quorate_output(lab, 1, "node", "evict", "node1", "--wait")  # node1 is the coordinator, and evicts itself
     assert node_states(lab, 2) == {"node2": "up"}
     until("the machine has stepped aside", lambda: ended(lab, 1), LIMIT_S)
-    group = json.loads(quorate_output(lab, 2, "group", "show", "app", "--json"))
+    group = json.loads(quorate_output(lab, 2, "group", "show", "kept", "--json"))
     assert (group["state"], group["owner"]) == ("online", "node2")
     assert "last_node" in refused(lab, 2, "node", "evict", "node2", "--force")
     until_voting(lab, "node2", asked=2)

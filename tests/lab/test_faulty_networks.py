@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,10 +17,12 @@ from real_nodes.cable import hear_announcements
 from real_nodes.made_labs import seen_from_here, state_folder
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
+from quorate.adapters.etcd.log_end import read_log_end
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
+from quorate.node.etcd.member_age import load_seen
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -104,11 +105,11 @@ def stop(cluster: Cluster, node: str) -> None:
 
 
 def test_service_address_is_announced_again_after_a_cut_network_has_healed(cluster: Cluster) -> None:
-    """The announcement of each minute is a single one, so it cannot let this test pass."""
+    """The client hears a whole series. The rest of an earlier series is shorter, and each minute brings only one."""
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         until_healthy(cluster)
-        time.sleep(ANNOUNCE_AFTER_S[-1])  # the announcements of the start are over
-        heard = pool.submit(cluster.execute, "client", *hear_announcements("net-client", ADDRESS, 2, 18))
+        listener = hear_announcements("net-client", ADDRESS, len(ANNOUNCE_AFTER_S), 18)
+        heard = pool.submit(cluster.execute, "client", *listener)
         cluster.lab.cut(PREFERRED_NODE, "others", networks=("b",))
         until("the status shows the cut", lambda: bool(problems(cluster)), LIMIT_S)
         cluster.lab.heal()
@@ -153,14 +154,14 @@ def test_groups_of_a_lost_node_start_elsewhere_although_no_heartbeat_arrives(clu
             named = f"{PREFERRED_NODE} reaches the database, but does not receive the heartbeats of {others}"
             named += f". The heartbeats of {PREFERRED_NODE} reach {others}"
             until_named(cluster, "heartbeats_blocked_one_way", named)
-            cluster.wait_longer_than_takeover()
+            cluster.until_cluster_had_its_chance(*NODES)
         with dropping(cluster, NODES, "udp dport 7401", "udp dport 7401"):
             # The nodes miss each other one after the other: the status names single paths before it names them all.
             all_blocked = (
                 "all nodes reach the database, but no node receives heartbeats of another node: they are blocked"
             )
             until_named(cluster, "heartbeats_blocked_everywhere", all_blocked)
-            cluster.wait_longer_than_takeover()
+            cluster.until_cluster_had_its_chance(*NODES)
             assert cluster.owners_since(began_s) == [], "no living node loses its groups"
             began_s = boot_time_s()
             cluster.lab.power_off(PREFERRED_NODE)
@@ -221,7 +222,7 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
         copy = take_snapshot(cluster, "node3", "store")
         for number in range(5):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=write {number}")
-        cluster.wait_longer_than_takeover()  # the other nodes learn and store the progress of this member
+        until_known_as_older(cluster, copy / "node-3", 3, "node1", "node2")
         for node in NODES:
             cluster.lab.power_off(node)
         if older:
@@ -247,7 +248,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         copy = take_snapshot(cluster, "node1")
         for number in range(20):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=lost {number}")
-        cluster.wait_longer_than_takeover()
+        until_known_as_older(cluster, copy / "store/node-1", 1, "node2")
         for node in NODES:
             cluster.lab.power_off(node)
         set_back(cluster, "node1", copy)
@@ -323,7 +324,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
         assert "two machines use the identity of node3" in until_told(cluster, "node_claimed_twice")
         replace_addresses(cluster, "node2", lambda old: f"{old[:-1]}3")
         for _ in range(3):
-            cluster.wait_longer_than_takeover()
+            cluster.until_cluster_had_its_chance("node3", "node1")
             found = problems(cluster)
             assert "node_claimed_twice" in found
             assert not {"store_member_fails", "store_member_older", "store_member_ahead"} & {*found}, (
@@ -349,6 +350,18 @@ def describes(cluster: Cluster, node: str, text: str) -> bool:
 def state(cluster: Cluster, node: str) -> Path:
     """Return the folder that is /var/lib/quorate on that machine."""
     return seen_from_here(cluster.lab, node)
+
+
+def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str) -> None:
+    """Wait until these nodes have stored that the member of a node has a longer log than this copy of its data."""
+    copied = read_log_end(copy)
+    assert copied is not None
+
+    def knows_more(node: str) -> bool:
+        seen = load_seen(state(cluster, node) / "seen-members.json").get(member)
+        return seen is not None and copied.is_older_than(seen)
+
+    until(f"{nodes} know of newer data", lambda: all(map(knows_more, nodes)), LIMIT_S)
 
 
 def former_members(cluster: Cluster, node: str) -> set[str]:

@@ -38,10 +38,10 @@ def networks(cluster: Cluster, asked: str = "node1") -> dict[str, dict[str, obje
 
 
 def internal_packets(cluster: Cluster, card: str) -> int:
-    """Count heartbeats and database packets that arrive on an interface of node 1 during twice the takeover bound."""
+    """Count heartbeats and database packets on an interface of node 1, while leases are renewed and a group starts."""
     cluster.execute("node1", "nft", TABLE.format(card=card))
     try:
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*NODES)
         listed = json.loads(cluster.execute("node1", "nft", "-j", "list", "table", "inet", "counted"))
     finally:
         cluster.execute("node1", "nft", "delete", "table", "inet", "counted")
@@ -90,13 +90,13 @@ def test_cluster_that_uses_only_an_ipv6_network_runs_and_fails_over(cluster: Clu
         if "network_1" not in networks(cluster):  # the previous test has added it, if it ran
             add_ipv6_network(cluster)
         cluster.scenario.cli(PREFERRED_NODE, "network", "set", "network_1", "--metric", "5")
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*NODES)
         cluster.scenario.cli(PREFERRED_NODE, "network", "set", "a", "--role", "client")
         cluster.scenario.cli(PREFERRED_NODE, "network", "set", "b", "--role", "none")
         cluster.scenario.until(
             "the routes moved", lambda: "fd00:66::" in cluster.execute(PREFERRED_NODE, "ip", "route")
         )
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*NODES)
         assert internal_packets(cluster, "net-a") == 0
         assert internal_packets(cluster, "net-b") == 0
         assert internal_packets(cluster, "six") > 0
@@ -146,7 +146,7 @@ def test_owner_that_cannot_send_or_receive_loses_its_group_and_other_nodes_stay_
         lives = {node: incarnation(cluster, node) for node in cluster.others(PREFERRED_NODE)}
         began_s = cluster.lab.cut(*ends, one_way=True, networks=["a", "b"])
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker]
         assert group_processes(cluster.lab, cluster.lab.machine(PREFERRED_NODE)) == []
         views = [cluster.states(node) for node in cluster.others(PREFERRED_NODE)]

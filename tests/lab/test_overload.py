@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
-import threading
 from pathlib import Path
 
 import pytest
@@ -22,7 +21,8 @@ def test_busy_programs_stop_no_node_and_no_group(three_machines: Cluster) -> Non
     with under_watch(three_machines):
         logs = NodeLogs(three_machines.lab.folder)
         with busy_programs(8, limit_s=60.0):
-            threading.Event().wait(5.0)
+            for _ in range(2):
+                three_machines.until_leases_outlast_a_takeover("node1", "node2", "node3")
         assert logs.stops() == []
         assert three_machines.until_answering(PREFERRED_NODE)
 

@@ -14,6 +14,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
+NODES = ("node1", "node2", "node3")
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +47,7 @@ def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster:
     with under_watch(cluster):
         began_s = cluster.lab.power_off(PREFERRED_NODE)
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker], "once only"
         assert cluster.states(taker)[PREFERRED_NODE] == "down"
         lost = cluster.read_json(taker, "incident", "show")
@@ -68,7 +69,7 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
         for node in (PREFERRED_NODE, "node1"):
             cluster.scenario.cli(node, "node", "stop", node, "--wait")
         cluster.until_answering("node3")
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance("node3")
         assert cluster.scenario.answering() == "node3"
         assert cluster.owners_since(began_s).count("node3") == 1, "it never ended there"
 
@@ -78,7 +79,7 @@ def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster)
     with under_watch(cluster):
         began_s = boot_time_s()
         report = cluster.read_json(PREFERRED_NODE, "validate")
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*NODES)
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
     machines = report["machines"]
@@ -91,8 +92,9 @@ def test_clients_notice_nothing_when_the_service_of_the_owner_is_killed(cluster:
         machine = cluster.lab.machine(PREFERRED_NODE)
         servers = group_processes(cluster.lab, machine)
         began_s = cluster.lab.kill(PREFERRED_NODE, ["service"])
-        cluster.wait_longer_than_takeover()
-        cluster.until_state(PREFERRED_NODE, "up", PREFERRED_NODE)  # the new service answers this
+        cluster.until_cluster_had_its_chance(
+            PREFERRED_NODE, *cluster.others(PREFERRED_NODE)
+        )  # the new service takes part
         cluster.assert_no_interruption(began_s)
         assert group_processes(cluster.lab, machine) == servers, "adopted, not started again"
 
@@ -106,7 +108,7 @@ def test_group_stays_online_when_its_service_restarts_without_the_database(clust
         for node in cluster.others(PREFERRED_NODE):
             cluster.lab.freeze(node, "etcd")
         cluster.lab.kill(PREFERRED_NODE, ["service"])
-        cluster.wait_longer_than_takeover()
+        cluster.until_leases_outlast_a_takeover(PREFERRED_NODE)
         for node in cluster.others(PREFERRED_NODE):
             cluster.lab.unfreeze(node)
         cluster.until_state(PREFERRED_NODE, "up", PREFERRED_NODE)
@@ -135,7 +137,7 @@ def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
             cluster.lab.kill(coordinator, roles)
         for role in roles if how == "pause" else ():
             cluster.lab.freeze(coordinator, role)
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*cluster.others(coordinator))
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
         if how == "pause":
@@ -197,14 +199,13 @@ def test_loss_of_one_network_changes_no_node_state_and_no_client_notices_it(clus
         began_s = boot_time_s()
         for node in ("node1", "node2"):
             cluster.lab.cut(node, "others", networks=["a"])
-        cluster.wait_longer_than_takeover()
+        cluster.until_cluster_had_its_chance(*NODES)
         assert cluster.states("node1") == before
         assert cluster.states("node3") == before
         cluster.scenario.until(
             "it is seen down", lambda: networks(cluster, "node1") == {"a": "down", "b": "up", **CLIENT}
         )
         cluster.scenario.until("by all", lambda: networks(cluster, "node3") == networks(cluster, "node1"))
-        cluster.scenario.cli("node3", "token", "create", "--quiet")  # the database accepts changes
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
 

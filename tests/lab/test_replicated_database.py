@@ -180,8 +180,11 @@ def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> 
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     node = "node2" if primary_of(scenario) != "node2" else "node3"
+    began = answer_of(scenario, node, "SELECT pg_postmaster_start_time()").strip()
     assert answer_of(scenario, node, "SELECT pg_promote(false)") == "t\n"
-    assert answer_of(scenario, primary_of(scenario), "SELECT pg_sleep(2); CREATE TABLE afterwards AS SELECT 1") == "\n"
+    is_new = f"SELECT pg_is_in_recovery() AND pg_postmaster_start_time() > '{began}'"
+    scenario.until("the promoted server is replaced", lambda: answer_of(scenario, node, is_new) == "t\n", 50.0)
+    assert answer_of(scenario, primary_of(scenario), "CREATE TABLE afterwards AS SELECT 1") == ""
     scenario.until(f"{node} follows", lambda: answer_of(scenario, node, "TABLE afterwards") == "1\n", 50.0)
     trial.wait_for_replicas()
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -123,7 +122,7 @@ def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDis
     until("node1 has the group", lambda: owner(disk, 3) == "node1", LIMIT_S)
     before = sectors_written(disk, "node2")
     check_that_nothing_is_lost(disk, 1)
-    time.sleep(2)  # the kernel writes old data after some time
+    run(disk, 2, "blockdev", "--flushbufs", path(DISK))  # the kernel writes now what it would write later
     assert sectors_written(disk, "node2") == before
 
 

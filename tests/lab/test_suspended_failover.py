@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import threading
-
 import pytest
 from real_nodes.made_labs import on_loopback, quorate_output, shown, voters_up
-from real_nodes.under_watch import until
+from real_nodes.under_watch import Cluster, until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import PROGRAM, Scenario
 
 pytestmark = pytest.mark.etcd
 
@@ -31,7 +29,7 @@ def test_reached_expulsion_limit_is_reported_and_an_operator_can_resume_failover
         until("the cluster says so", lambda: "failover_suspended" in problems(lab), LIMIT_S)
         lab.power_off(4)
         until("node4 is suspected", lambda: shown(lab, "node", "show", "node4").get("suspected") is True, LIMIT_S)
-        threading.Event().wait(shown(lab, "cluster", "status")["takeover_bound_s"])
+        Cluster(Scenario(lab, print)).until_cluster_had_its_chance("node1", "node2", "node3")
         assert shown(lab, "node", "show", "node4").get("state") == "up", "without the limit it would be out by now"
         quorate_output(lab, 1, "cluster", "resume-failover", "--reason", "two plugs pulled")
         until("node4 is out", lambda: shown(lab, "node", "show", "node4").get("state") == "down", LIMIT_S)

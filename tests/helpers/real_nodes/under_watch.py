@@ -10,19 +10,24 @@ import contextlib
 import json
 import threading
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from promises import check_one_owner, check_probes
 from real_nodes.process_watch import ProcessWatch
 
+from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, failover_phases, outages
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, group_processes
+from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
 from quorate.runtime.clock import boot_time_s
+from quorate.wire.lease_page import Lease, LeaseReader
 
 PREFERRED_NODE = "node2"
 """The preferred owner. The group returns to it by itself, so that every test finds it there."""
 
+LATER_GROUP = "later"
 LIMIT_S = 20.0
 
 INTERRUPTION_MS = 250.0
@@ -51,6 +56,7 @@ class Cluster:
     def __init__(self, scenario: Scenario) -> None:
         self.scenario = scenario
         self.lab = scenario.lab
+        self.timings = PROFILES[self.lab.plan.profile]
 
     def read_json(self, node: str, *words: str) -> dict[str, object]:
         """Return the answer of `quorate ... --json` on that node."""
@@ -105,11 +111,44 @@ class Cluster:
         assert outages.outages(probes, INTERRUPTION_MS) == []
         assert {probe.result for probe in probes} == {"ok"}
 
-    def wait_longer_than_takeover(self) -> None:
-        """Wait longer than a takeover takes. Only then it is certain that there was none."""
-        bound_s = self.scenario.ask("cluster", "status")["takeover_bound_s"]
-        assert isinstance(bound_s, float)
-        threading.Event().wait(2 * bound_s)
+    def lease(self, node: str) -> Lease:
+        """Return the lease that the sentinel of a node has last told its resource hosts."""
+        backend, machine = self.lab.backend, self.lab.machine(node)
+        root = backend.environment(machine).get(ROOT_ENVIRONMENT)
+        root = root or f"/proc/{backend.execution_target(machine).first_process}/root"
+        with contextlib.closing(LeaseReader(FilePaths(Path(root)).lease_page)) as page:
+            return page.read()
+
+    def until_leases_outlast_a_takeover(self, *nodes: str) -> None:
+        """Wait until these nodes have renewed their leases after the takeover bound. Fail if one has lost its lease.
+
+        No group is taken from a node that has its lease. So a fault that began before this call has not cost these
+        nodes their groups. On a slow machine the renewals come later, and this waits longer.
+        """
+        wanted_s = boot_time_s() + self.timings.takeover_bound_s + self.timings.lease_s
+        before = {node: self.lease(node) for node in nodes}
+
+        def is_renewed(node: str) -> bool:
+            now = self.lease(node)
+            assert now.incarnation_hash == before[node].incarnation_hash, f"{node} has lost its lease"
+            return now.lease_until_s > wanted_s
+
+        until(f"{nodes} renew their leases", lambda: all(map(is_renewed, nodes)))
+
+    def until_cluster_had_its_chance(self, *nodes: str) -> None:
+        """Wait for evidence that the cluster has finished its reaction to a fault. `nodes` must keep their leases.
+
+        After the renewals, the coordinator starts a new, empty group on the first of these nodes. So the coordinator
+        and this node have handled everything that the database had before.
+        """
+        self.until_leases_outlast_a_takeover(*nodes)
+        asked = nodes[0]
+        self.until_state(asked, "up", asked)
+        self.scenario.cli(asked, "group", "create", LATER_GROUP, "--preferred", asked)
+        try:
+            self.scenario.cli(asked, "group", "online", LATER_GROUP, "--wait")
+        finally:
+            self.scenario.cli(asked, "group", "destroy", LATER_GROUP, "--yes")
 
     def run_node(self, node: str) -> None:
         """Start the node as its administrator would."""

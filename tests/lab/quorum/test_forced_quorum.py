@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import json
-import time
 
 import pytest
-from real_nodes.made_labs import namespaced, seen_from_here, voters_up
+from real_nodes.made_labs import namespaced, quorate, seen_from_here, voters_up
 from real_nodes.under_watch import Cluster
 
-from quorate.lab import backends
+from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
@@ -128,15 +128,26 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
     lab = three.lab
     for node in (1, 2, 3):
         lab.power_off(node)
+    began_s = boot_time_s()
     for node in (2, 3):  # these two would be a majority
         lab.power_on(node, program=None)
         line = (*PROGRAM, "node", "run", "--prevent-quorum")
         backends.start(lab.backend, lab.machine(node), line, lab.recipe(lambda _: None).log(lab.machine(node)))
-    three.until("their services run", lambda: all(_runs(lab, node, "service") for node in (2, 3)))
-    time.sleep(4.0)  # longer than any wait before a cluster is formed with this profile
+
+    def waiting() -> set[str]:
+        entries = failover_phases.read(lab.folder, began_s)
+        return {entry.machine for entry in entries if "--prevent-quorum" in str(entry.fields.get("detail"))}
+
+    def know_it(*, node1_is_heard: bool) -> bool:
+        told = [quorate(lab, node, "cluster", "status", "--json").stdout for node in (2, 3)]
+        idle, silent = "the database of node2, node3 does not run", "heartbeats arrive from node1"
+        return all(idle in text and (silent not in text) == node1_is_heard for text in told)
+
+    three.until("both have decided to wait", lambda: waiting() == {"node2", "node3"})
+    three.until("they hear each other", lambda: know_it(node1_is_heard=False))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3))
     lab.power_on(1, program=PROGRAM)
-    time.sleep(2.0)
+    three.until("they hear that the member of node1 runs", lambda: know_it(node1_is_heard=True))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3)), "one vote of three is no active cluster"
     lab.power_off(3)
     lab.power_on(3, program=PROGRAM)

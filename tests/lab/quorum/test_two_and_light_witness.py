@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -20,7 +19,7 @@ from real_nodes.under_watch import INTERRUPTION_MS, Cluster
 from quorate.lab import backends, outages
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
-from quorate.lab.scenario import PROGRAM, TARGET, Scenario
+from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
@@ -85,6 +84,14 @@ def groups(scenario: Scenario) -> str:
         return ""
 
 
+def said(scenario: Scenario, node: int, *words: str) -> str:
+    """Return what a command prints, or why it fails."""
+    try:
+        return scenario.cli(node, *words)
+    except LabError as problem:
+        return str(problem)
+
+
 def alone(scenario: Scenario) -> list[int]:
     """Return the nodes that report that they vote alone. The other node may show an older state."""
     found = []
@@ -132,11 +139,11 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
     two.cli(1, "group", "create", "newest")
     two.lab.power_off("node1")
     two.lab.power_on("node2", PROGRAM)
-    time.sleep(6.0)  # longer than the node needs if it may start
+    refusal = "node 1 may have changes that are missing on this node"
+    two.until("node2 has read the record, and says that it waits", lambda: refusal in said(two, 2, "quorum", "show"))
     with pytest.raises(LabError):
         two.cli(2, "group", "create", "stale")
-    with pytest.raises(LabError, match="light_witness_waits"):
-        two.cli(2, "quorum", "show")
+    assert "light_witness_waits" in said(two, 2, "quorum", "show")
     two.lab.power_off("node2")
     two.lab.power_on("node1", PROGRAM)  # alone, and named by the record
     two.until("the newest database is there", lambda: "newest" in groups(two), 60.0)
@@ -152,7 +159,9 @@ def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(t
     two.lab.cut("node1", "node2")
     two.until("both have no database and wait", lambda: all(waits(two, node) for node in (1, 2)))
     written = Path(path).read_text()
-    time.sleep(1.0)
+    for node in (1, 2):
+        with pytest.raises(LabError):
+            two.cli(node, "group", "set", GROUP, "description=written without a majority")
     assert Path(path).read_text() == written
     assert all(waits(two, node) for node in (1, 2))
     for node in (1, 2):

@@ -185,7 +185,9 @@ class Service:
 
         If there is a light witness, it is asked before the member starts, because it can forbid this start.
         """
-        if not self.context.prevents_quorum and not await self._light.forbids_start():
+        if self.context.prevents_quorum:
+            log.info("database member", detail="--prevent-quorum: the member waits until other nodes have a majority")
+        elif not await self._light.forbids_start():
             await self._member.start()
         await self._light.run()
 
