@@ -1,12 +1,13 @@
-"""Real nodes with a shared disk: only one resource can use it, and the status warns before it is full."""
+"""Real nodes with a shared disk: only one resource can use it, and it moves only with a proof that its node is off."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 import pytest
+from promises import check_nothing_lost
 from real_nodes.made_labs import quorate, quorate_output, shown
-from real_nodes.under_watch import Cluster, until
+from real_nodes.under_watch import Cluster, under_watch, until
 
 from quorate.lab.shared_disks import SharedDisks, path
 
@@ -17,9 +18,13 @@ DISK = path("one")
 
 
 @pytest.fixture(scope="module")
-def cluster(three_machines: Cluster) -> Iterator[Cluster]:
+def disks(three_machines: Cluster) -> SharedDisks:
+    return SharedDisks(three_machines.lab, ("one",))
+
+
+@pytest.fixture(scope="module")
+def cluster(three_machines: Cluster, disks: SharedDisks) -> Iterator[Cluster]:
     """Node 1 has mounted a disk that node 2 sees, too. Node 3 does not see it."""
-    disks = SharedDisks(three_machines.lab, ("one",))
     for number in (1, 2):
         disks.attach(number)
     make(three_machines, "first", DISK, "node1")
@@ -56,3 +61,28 @@ def test_status_warns_before_the_disk_is_full(cluster: Cluster) -> None:
     free = int(cluster.execute("node1", "df", "--block-size=1", "--output=avail", "/run/first").split()[1])
     cluster.execute("node1", "fallocate", "--length", str(free * 95 // 100), "/run/first/filler")
     until("the status warns", warns, LIMIT_S)
+
+
+@pytest.mark.shows("shared disk")
+def test_disk_moves_with_its_data_only_after_its_lost_node_is_confirmed_off(
+    cluster: Cluster, disks: SharedDisks
+) -> None:
+    """This must be the last test of the file, because the disk stays on node 2."""
+    lab, owners = cluster.lab, ("--possible-owner", "node1", "--possible-owner", "node2")
+    quorate_output(lab, 3, "resource", "set", "first-disk", *owners)
+    cluster.execute("node1", "sh", "-c", "echo acknowledged >/run/first/kept && sync /run/first/kept /run/first")
+    with under_watch(cluster):
+        disks.power_off(1)
+        cluster.until_state("node1", "down", "node3")
+        cluster.until_coordinator_decides_again("node2")
+        assert "/run/first" not in cluster.execute("node2", "cat", "/proc/mounts")
+        assert "the proof 'fenced'" in quorate_output(lab, 3, "explain", "group", "first")
+        quorate_output(lab, 3, "node", "confirm-off", "node1", "--yes")
+
+        def has_moved() -> bool:
+            group = shown(lab, "group", "show", "first", on=3)
+            return (group.get("owner"), group.get("state")) == ("node2", "online")
+
+        until("node2 has the disk", has_moved, LIMIT_S)
+        found = cluster.execute("node2", "sh", "-c", "cat /run/first/kept || true")
+        check_nothing_lost({"acknowledged"} - set(found.split()))

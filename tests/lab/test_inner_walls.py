@@ -91,6 +91,7 @@ def test_group_fails_over_while_every_task_that_is_not_essential_raises_errors(l
     until("the other node has reported its errors", lambda: bool(failed_tasks(lab, 2)), LIMIT_S)
 
 
+@pytest.mark.shows("fencing")
 def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab: Lab) -> None:
     short = lab.folder.parent
     install(short / "agents")

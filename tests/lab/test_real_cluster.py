@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
+from quorate.lab import failover_phases
 from quorate.lab.scenario import GROUP, group_processes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -42,14 +43,30 @@ def test_new_group_is_online_on_its_preferred_node_and_moves_on_request(cluster:
         assert cluster.owners_since(began_s) == ["node3"]
 
 
+def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> None:
+    """Check when the group was given to another node, after its owner lost power between these two times.
+
+    The formula adds two commits to the bound. They get the time of a lease: nodes that are slower lose their leases.
+    """
+    entries, timings = failover_phases.read(cluster.lab.folder, began_s), cluster.timings
+    decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP)
+    bound_s = cluster.scenario.ask("cluster", "status")["takeover_bound_s"]
+    assert bound_s == pytest.approx(timings.takeover_bound_s, abs=0.001)
+    assert began_s + timings.declaration_wait_s < decided_s < is_off_s + timings.takeover_bound_s + timings.lease_s
+
+
 @pytest.mark.conformance("FO-01", "MB-13", "FB-03", "RT-06")
+@pytest.mark.shows("promise 4", "promise 5", "node_majority")
 def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = cluster.lab.power_off(PREFERRED_NODE)
+        is_off_s = boot_time_s()
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
         cluster.until_cluster_had_its_chance(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker], "once only"
         assert cluster.states(taker)[PREFERRED_NODE] == "down"
+        check_published_times(cluster, began_s, is_off_s)
+        assert "node2 failed" in str(cluster.read_json(taker, "explain", "group", GROUP)["why_here"])
         lost = cluster.read_json(taker, "incident", "show")
         assert str(lost["sentence"]).startswith(f"{PREFERRED_NODE} failed (")
         assert f"group {GROUP} is online on {taker}, " in str(lost["sentence"])
@@ -87,6 +104,7 @@ def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster)
     assert all(machine["facts"]["sync_ms"] > 0 for machine in machines)
 
 
+@pytest.mark.shows("promise 3")
 def test_clients_notice_nothing_when_the_service_of_the_owner_is_killed(cluster: Cluster) -> None:
     with under_watch(cluster):
         machine = cluster.lab.machine(PREFERRED_NODE)
@@ -157,6 +175,7 @@ def test_group_ends_and_fails_over_when_sentinel_service_and_host_are_killed(clu
 
 
 @pytest.mark.conformance("MB-09", "MB-10")
+@pytest.mark.shows("promise 1")
 def test_isolated_owner_stops_its_group_before_another_node_starts_it(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = cluster.lab.cut(PREFERRED_NODE, "others")
@@ -193,6 +212,7 @@ def networks(cluster: Cluster, asked: str) -> dict[str, str]:
 
 
 @pytest.mark.conformance("MB-03", "NW-08")
+@pytest.mark.shows("promise 3")
 def test_loss_of_one_network_changes_no_node_state_and_no_client_notices_it(cluster: Cluster) -> None:
     with under_watch(cluster):
         before = cluster.states("node1")

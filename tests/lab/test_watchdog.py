@@ -8,9 +8,10 @@ import json
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import on_loopback, quorate_output, run_program, shown, voters_up
+from real_nodes.made_labs import quorate_output, run_program, shown
 from real_nodes.under_watch import until
 
+from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
@@ -33,36 +34,39 @@ def without_means(lab: Lab) -> str:
     return " ".join(problem["what"] for problem in problems if problem["code"] == "watchdog_missing")
 
 
-@pytest.mark.soak
-def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout() -> None:
-    with on_loopback("d-dog", 3) as lab:
-        lab.recipe(lambda _: None, PROGRAM).bring_up()
-        until("all vote", lambda: len(voters_up(lab)) == 3, LIMIT_S)
-        dog = lab.folder / "dog"
-        dog.touch()
-        machine = lab.machine(3)
-        settings = Path(lab.backend.environment(machine)[ROOT_ENVIRONMENT]) / "etc/quorate/node.toml"
-        with settings.open("a") as file:
-            print(f'watchdog = "{dog}"\nwatchdog_timeout_s = {TIMEOUT_S}', file=file)
-        lab.power_off(3)
-        assert told(dog) == {}
-        lab.power_on(3, PROGRAM)
-        until("it is armed", lambda: told(dog).get("armed") is True, LIMIT_S)
-        until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)
-        run_program(lab, "db", "/bin/sleep 86394.5", "--preferred", "node3", "--set", "required_proof=watchdog")
-        assert shown(lab, "group", "show", "db")["owner"] == "node3"
-        until("its watchdog is known", lambda: "for node1, node2." in without_means(lab), LIMIT_S)
+@pytest.mark.shows("watchdog")
+def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_nodes: Lab) -> None:
+    lab = three_nodes
+    dog = lab.folder / "dog"
+    dog.touch()
+    machine = lab.machine(3)
+    settings = Path(lab.backend.environment(machine)[ROOT_ENVIRONMENT]) / "etc/quorate/node.toml"
+    without_watchdog = settings.read_text()
+    settings.write_text(f'{without_watchdog}watchdog = "{dog}"\nwatchdog_timeout_s = {TIMEOUT_S}\n')
+    lab.power_off(3)
+    assert told(dog) == {}
+    lab.power_on(3, PROGRAM)
+    until("it is armed", lambda: told(dog).get("armed") is True, LIMIT_S)
+    until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)
+    run_program(lab, "db", "/bin/sleep 86394.5", "--preferred", "node3", "--set", "required_proof=watchdog")
+    assert shown(lab, "group", "show", "db")["owner"] == "node3"
+    until("its watchdog is known", lambda: "for node1, node2." in without_means(lab), LIMIT_S)
 
-        lab.freeze(3, "sentinel")
-        until("it is out", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)
-        until("the group has gone", lambda: shown(lab, "group", "show", "db").get("owner") != "node3", LIMIT_S)
-        signalled_at = float(str(told(dog)["signalled_at"]))
-        taken = [entry.at_s for entry in failover_phases.read(lab.folder, signalled_at) if entry.event == "assignment"]
-        assert min(taken) > signalled_at + TIMEOUT_S, "a device would have reset the machine by then"
-        assert shown(lab, "node", "show", "node3")["proof"] == "watchdog"
+    frozen_s = lab.freeze(3, "sentinel")
+    until("it is out", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)
+    until("the group has gone", lambda: shown(lab, "group", "show", "db").get("owner") != "node3", LIMIT_S)
+    signalled_at = float(str(told(dog)["signalled_at"]))
+    taken = [entry.at_s for entry in failover_phases.read(lab.folder, frozen_s) if entry.event == "assignment"]
+    lease_over_s = frozen_s + PROFILES[lab.plan.profile].declaration_wait_s  # until then, the sentinel could signal
+    assert min(taken) > lease_over_s + TIMEOUT_S, "a device would have reset the machine by then"
+    assert shown(lab, "node", "show", "node3")["proof"] == "watchdog"
 
-        lab.unfreeze(3)
-        until("it is back", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)
-        until("it gets a signal", lambda: float(str(told(dog)["signalled_at"])) > signalled_at, LIMIT_S)
-        quorate_output(lab, 3, "node", "stop", "node3", "--wait")
-        assert told(dog)["armed"] is False
+    lab.unfreeze(3)
+    until("it is back", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)
+    until("it gets a signal", lambda: float(str(told(dog).get("signalled_at", 0))) > signalled_at, LIMIT_S)
+    quorate_output(lab, 3, "node", "stop", "node3", "--wait")
+    until("the node has ended", lambda: not lab.backend.processes(machine), LIMIT_S)
+    assert told(dog)["armed"] is False
+    settings.write_text(without_watchdog)
+    lab.recipe(lambda _: None, PROGRAM).run(machine)
+    until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)

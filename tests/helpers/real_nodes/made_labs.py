@@ -132,6 +132,11 @@ def node_states(lab: Lab, on: int = 1) -> dict[str, str]:
     return {node["name"]: node["state"] for node in shown(lab, "node", "list", on=on).get("nodes", ())}
 
 
+def group_names(listed: dict[str, Any]) -> set[str]:
+    """Return the names in an answer of `quorate group list --json`."""
+    return {group["name"] for group in listed["groups"]}
+
+
 def run_program(lab: Lab, group: str, command: str, *options: str, on: int = 1, resource: str = "sleeper") -> None:
     """Create a group with one program, and bring the group online. `options` are those of `group create`."""
     quorate_output(lab, on, "group", "create", group, *options)

@@ -136,13 +136,12 @@ class Cluster:
         until(f"{nodes} renew their leases", lambda: all(map(is_renewed, nodes)))
 
     def until_cluster_had_its_chance(self, *nodes: str) -> None:
-        """Wait for evidence that the cluster has finished its reaction to a fault. `nodes` must keep their leases.
-
-        After the renewals, the coordinator starts a new, empty group on the first of these nodes. So the coordinator
-        and this node have handled everything that the database had before.
-        """
+        """Wait for evidence that the cluster has finished its reaction to a fault. `nodes` must keep their leases."""
         self.until_leases_outlast_a_takeover(*nodes)
-        asked = nodes[0]
+        self.until_coordinator_decides_again(nodes[0])
+
+    def until_coordinator_decides_again(self, asked: str) -> None:
+        """Let the coordinator start a new, empty group on this node. Both have then handled all earlier changes."""
         self.until_state(asked, "up", asked)
         self.scenario.cli(asked, "group", "create", LATER_GROUP, "--preferred", asked)
         try:

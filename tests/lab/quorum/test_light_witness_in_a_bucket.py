@@ -15,6 +15,8 @@ from quorate.lab.scenario import PROGRAM
 pytestmark = pytest.mark.etcd
 
 LIMIT_S = 60.0
+DONE, EXISTS = 0, 2
+"""Exit statuses of `group create`. The group exists if an earlier attempt with an unknown outcome has made it."""
 
 
 @pytest.fixture(scope="module")
@@ -67,15 +69,17 @@ def test_invalid_light_witness_settings_are_refused_and_change_nothing(lab: Lab,
     assert (quorum["model"], quorum["kind"]) == ("node_majority", "")
 
 
-@pytest.mark.soak
+@pytest.mark.shows("light_witness")
 def test_one_node_starts_alone_when_the_record_in_the_bucket_allows_it(beside_a_bucket: Lab) -> None:
     lab = beside_a_bucket
-    assert margin(lab, 2) == (2, 1)
+    until("node2 knows the witness, too", lambda: margin(lab, 2) == (2, 1), LIMIT_S)
     for node in (1, 2):
         lab.power_off(node)
     lab.power_on(2, PROGRAM)  # the record names both: the first one to start may go on alone
     until("node2 goes on alone", lambda: margin(lab, 2) == (1, 0), LIMIT_S)
-    until("it writes", lambda: quorate(lab, 2, "group", "create", "written-alone").returncode == 0, LIMIT_S)
+    until(
+        "it writes", lambda: quorate(lab, 2, "group", "create", "written-alone").returncode in {DONE, EXISTS}, LIMIT_S
+    )
     lab.power_on(1, PROGRAM)
     until("either may go on alone", lambda: margin(lab, 1) == (2, 1), LIMIT_S)
     assert "written-alone" in quorate_output(lab, 1, "group", "list")

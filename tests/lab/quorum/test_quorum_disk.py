@@ -8,11 +8,13 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import namespaced, quorate, quorate_output, shown, voters_up
+from promises import check_nothing_lost
+from real_nodes.made_labs import group_names, namespaced, node_states, quorate, quorate_output, shown
 from real_nodes.under_watch import until
 from servers.iscsi_target import Session
 from servers.scsi_driver import scsi_driver
@@ -20,11 +22,10 @@ from servers.scsi_driver import scsi_driver
 from quorate.adapters.file_systems import is_released
 from quorate.adapters.scsi.reservations import Reservations
 from quorate.lab import backends
-from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.lab.shared_disks import SharedDisks, path
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 
 LIMIT_S = 90.0
 DISK = "quorum"
@@ -66,23 +67,17 @@ class Cluster:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with pytest.MonkeyPatch.context() as environment:
-        environment.setenv("PYTHONPATH", f"{SHARED_POINT}/scsi", prepend=os.pathsep)
-        with namespaced("q-disk", 2) as scenario, scsi_driver(scenario.lab.folder / SHARED_FOLDER / "scsi") as observer:
+    with tempfile.TemporaryDirectory(prefix="q") as short, pytest.MonkeyPatch.context() as environment:
+        driver = Path(short, "scsi")
+        environment.setenv("PYTHONPATH", str(driver), prepend=os.pathsep)
+        with scsi_driver(driver) as observer, namespaced("q-disk", 2) as scenario:
             made = Cluster(scenario, observer)
-            for number in (1, 2):  # the driver did not exist when the nodes started
-                made.lab.power_off(number)
-            for number in (1, 2):
-                made.disks.detach(number)
-                made.lab.power_on(number, PROGRAM)
-                made.disks.attach(number)
-            until("both nodes vote", lambda: len(voters_up(made.lab)) == 2, LIMIT_S)
-            quorate_output(made.lab, 1, "cluster", "set", "quarantine_threshold=0")
             quorate_output(made.lab, 1, "quorum", "set", "node_and_disk_majority", "--device", path(DISK), "--wait")
             made.wait_for_all_votes()
             yield made
 
 
+@pytest.mark.soak
 def test_holder_keeps_the_disk_while_the_keys_are_replaced(cluster: Cluster) -> None:
     holder = cluster.holder()
     storage, member = (cluster.process(holder, name) for name in ("quorum.storage_process", "data-dir.*/proc/self/fd"))
@@ -93,6 +88,7 @@ def test_holder_keeps_the_disk_while_the_keys_are_replaced(cluster: Cluster) -> 
     assert cluster.process(holder, "data-dir.*/proc/self/fd") != member
 
 
+@pytest.mark.soak
 def test_killed_storage_process_leaves_no_mount(cluster: Cluster) -> None:
     holder = cluster.holder()
     cluster.run(holder, "kill", f"-{signal.SIGKILL}", str(cluster.process(holder, "quorum.storage_process")))
@@ -101,6 +97,7 @@ def test_killed_storage_process_leaves_no_mount(cluster: Cluster) -> None:
     cluster.wait_for_all_votes()
 
 
+@pytest.mark.soak
 def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(cluster: Cluster) -> None:
     holder = cluster.holder()
     other = 3 - holder
@@ -120,6 +117,7 @@ def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(
     cluster.wait_for_all_votes()
 
 
+@pytest.mark.soak
 def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster, tmp_path: Path) -> None:
     holder = cluster.holder()
     for number in (3 - holder, holder):
@@ -150,7 +148,27 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
     cluster.wait_for_all_votes()
 
 
+@pytest.mark.shows("disk_only", "block_device")
+def test_other_node_takes_the_disk_and_goes_on_alone_if_only_the_disk_votes(cluster: Cluster) -> None:
+    lab = cluster.lab
+    quorate_output(lab, 1, "quorum", "set", "disk_only", "--wait")
+    assert shown(lab, "cluster", "status")["store"]["voters"] == ["quorum resource"]
+    quorate_output(lab, 1, "group", "create", "only-on-the-disk")
+    holder = cluster.holder()
+    other = 3 - holder
+    cluster.disks.power_off(holder)
+    until("the other node has the disk", lambda: cluster.holder(on=other) == other, LIMIT_S)
+    quorate_output(lab, other, "group", "create", "written-alone")
+    check_nothing_lost({"only-on-the-disk"} - group_names(shown(lab, "group", "list", on=other)))
+
+
+@pytest.mark.soak
 def test_disk_that_the_cluster_no_longer_uses_has_no_mount_and_no_reservation(cluster: Cluster) -> None:
+    for machine in cluster.lab.plan.node_machines:
+        if not cluster.lab.backend.is_on(machine):
+            cluster.lab.power_on(machine.name, PROGRAM)
+            cluster.disks.attach(machine.name)
+    until("both nodes are up", lambda: node_states(cluster.lab) == {"node1": "up", "node2": "up"}, LIMIT_S)
     quorate_output(cluster.lab, 1, "quorum", "set", "node_majority", "--wait")
     until("the reservation is gone", lambda: Reservations(cluster.observer).reservation().key == 0, LIMIT_S)
     assert cluster.mounted_on() == []

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from promises import check_probes
-from real_nodes.made_labs import namespaced
+from promises import check_nothing_lost, check_probes
+from real_nodes.made_labs import group_names, namespaced
 
 from quorate.lab import backends
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
@@ -69,6 +69,7 @@ def refused(scenario: Scenario, *words: str) -> str:
 
 
 @pytest.mark.conformance("QU-03", "QU-06", "QU-12", "QU-29", "CF-08", "CF-06")
+@pytest.mark.shows("promise 2", "node_and_disk_majority", "directory")
 def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the_newest_database_alone(
     two: Scenario,
 ) -> None:
@@ -85,7 +86,7 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     two.lab.power_off(other)
     two.lab.power_on(victim, PROGRAM)
     two.until("the lost node has the group, alone", lambda: two.answering() == victim, 40.0)
-    assert "written-while-away" in str(two.ask("group", "list"))
+    check_nothing_lost({"written-while-away"} - group_names(two.ask("group", "list")))
     two.cli(victim, "group", "delete", "written-while-away")
 
 
