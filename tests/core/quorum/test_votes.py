@@ -261,6 +261,8 @@ def test_quorum_resource_that_lost_its_data_is_replaced() -> None:
     store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as pending
     store.take(next_vote_step(store.picture) or VoteWait(""))  # removed
     assert store.removed == [former]
+    store.take(next_vote_step(store.picture) or VoteWait(""))  # recorded as removed
+    assert isinstance(next_vote_step(store.picture), VoteWait), "the old report would cost a new member its place"
     store.change(lacks_data=False, runs=False)
     store.settle()
     assert store.voters == {0, 1, 2}

@@ -12,6 +12,7 @@ from quorate.core.quorum.witness_host import (
     MemberDataLost,
     NoMember,
     RunMember,
+    forgotten_members,
     witness_decision,
 )
 
@@ -49,6 +50,11 @@ def test_witness_host_runs_its_member_even_if_an_old_list_does_not_name_it() -> 
 def test_witness_host_replaces_its_member_if_a_new_one_has_the_same_address() -> None:
     fresh = listed(9, started=False, learner=True)
     assert witness_decision([listed(7), fresh], 7, frozenset({7})) == CreateMember(9, former=7)
+
+
+def test_only_a_member_that_ran_and_was_not_made_here_shows_that_the_disk_is_older() -> None:
+    members = [listed(5), listed(7), listed(9, started=False, learner=True)]
+    assert forgotten_members(members, frozenset({5})) == {7}
 
 
 @pytest.mark.parametrize("seed", range(200))

@@ -14,13 +14,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import quorate, quorate_output, voters_up
+from promises import check_nothing_lost
+from real_nodes.made_labs import group_names, quorate, quorate_output, shown, voters_up
 from real_nodes.real_processes import priority_of
 from real_nodes.under_watch import until
 
+from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 from quorate.node.processor_priority import NICE
+from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
 pytestmark = pytest.mark.etcd
@@ -114,8 +117,8 @@ def test_a_machine_joins_as_a_witness_and_votes(lab: Lab, witness: Witness) -> N
     quorate_output(lab, 1, "quorum", "set", "node_and_disk_majority", "--witness", where, "--wait", "--timeout-s", "40")
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
     assert "witness_not_alone" in quorate(lab, 1, "quorum", "set", "disk_only").stderr
-    shown = json.loads(quorate_output(lab, 2, "quorum", "show", "--json"))
-    assert (shown["type"], shown["further_losses"]) == (2, 1)
+    quorum = shown(lab, "quorum", "show", on=2)
+    assert (quorum["type"], quorum["further_losses"]) == (2, 1)
     assert "still counts the vote of this witness host" in witness.run("leave", lab.plan.name).stderr
 
 
@@ -133,7 +136,7 @@ def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witne
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
 
 
-@pytest.mark.soak
+@pytest.mark.shows("witness")
 @pytest.mark.conformance("QU-03", "QU-04", "QU-29")
 def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witness: Witness) -> None:
     lab.power_off(2)
@@ -144,16 +147,16 @@ def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witn
     witness.start()  # no node can say if its disk is new
     lab.power_on(2, PROGRAM)  # node2 has old data, and reaches only the witness
     until("node2 forms", lambda: voters(lab, 2) == ["node2", "quorum resource"], LIMIT_S)
-    assert "written-while-away" in quorate_output(lab, 2, "group", "list")
+    check_nothing_lost({"written-while-away"} - group_names(shown(lab, "group", "list", on=2)))
     lab.power_on(1, PROGRAM)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
-    witness.stop()
-    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
     quorate_output(lab, 1, "group", "delete", "written-while-away")
 
 
 @pytest.mark.soak
 def test_witness_that_lost_its_data_gets_a_new_member_and_votes_again(lab: Lab, witness: Witness) -> None:
+    witness.stop()
+    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
     former = next((witness.folder / "members").iterdir()).name
     shutil.rmtree(witness.folder / "members")
     witness.start()
@@ -167,8 +170,31 @@ def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member
     (former,) = (path for path in (witness.folder / "members").iterdir() if not path.suffix)
     shutil.rmtree(former)
     former.mkdir(mode=0o700)
+    began_s = boot_time_s()
     witness.start()
     until("it has a new member", lambda: not former.exists(), LIMIT_S)
+    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    steps = [entry.fields for entry in failover_phases.read(lab.folder, began_s) if entry.event == "votes"]
+    removed = {step["detail"] for step in steps if step.get("step") == "Remove"}
+    assert len(removed) == 1, "the report about the former member must not cost the new one its place"
+
+
+@pytest.mark.soak
+def test_witness_with_a_disk_from_before_its_present_member_gets_a_new_member(lab: Lab, witness: Witness) -> None:
+    """The disk has a member that the cluster has removed, and knows nothing of the member that the cluster lists."""
+    witness.stop()
+    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
+    snapshot = shutil.copytree(witness.root, witness.root.with_name("snapshot"))
+    shutil.rmtree(witness.folder / "members")
+    witness.start()
+    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
+    witness.stop()
+    until("the witness is missed", lambda: voters(lab) == ["node1", "node2"], LIMIT_S)
+    shutil.rmtree(witness.root)
+    snapshot.rename(witness.root)
+    (removed,) = (path for path in (witness.folder / "members").iterdir() if not path.suffix)
+    witness.start()
+    until("it has a new member", lambda: not removed.exists(), LIMIT_S)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
 
 
@@ -198,6 +224,7 @@ def test_witness_with_an_older_disk_does_not_vote_and_gets_a_new_member(lab: Lab
 def test_witness_can_leave_when_the_cluster_no_longer_counts_its_vote(lab: Lab, witness: Witness) -> None:
     quorate_output(lab, 1, "quorum", "set", "node_majority", "--wait", "--timeout-s", "40")
     until("its member has ended", lambda: witness.state() == "waiting", LIMIT_S)
-    assert witness.run("leave", lab.plan.name).returncode == 0
+    left = witness.run("leave", lab.plan.name)
+    assert left.returncode == 0, left.stderr
     assert witness.state() == ""
     assert voters(lab) == ["node1", "node2"]

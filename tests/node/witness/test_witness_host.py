@@ -16,6 +16,7 @@ import pytest
 from in_memory.node_in_memory import faces_world, make_pki
 
 from quorate.adapters import pki
+from quorate.adapters.etcd.peers import read_answer
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unidentified_connections import MAX_UNIDENTIFIED_PER_SOURCE
@@ -25,11 +26,11 @@ from quorate.core.quorum.member_age import ANSWER_LIMIT_S, OlderLog, StartLater
 from quorate.files import key_names
 from quorate.files.growing_logs import MAX_LOG_BYTES
 from quorate.model import keys
-from quorate.model.base import replace
+from quorate.model.base import encode, replace
 from quorate.model.problems import Problem, Refused
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
-from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRecord
+from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRecord, WitnessStatus
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_renewal import RENEW_DAYS
@@ -44,6 +45,7 @@ from quorate.node.witness.witness_host import WitnessedCluster
 
 HERE = "127.0.0.1"
 LIMIT_S = 60.0
+OWN = "the URL of the server that answers"
 
 
 def joined(root: Path) -> WitnessFolder:
@@ -240,6 +242,14 @@ async def test_witness_host_notices_by_itself_that_only_the_folder_of_its_member
     assert await WitnessMemberAge(folder).may_start(MemberLog("a2", 60), (), 0.0) == "start", "it is a new member"
 
 
+def test_report_of_missing_data_counts_only_for_the_members_that_it_names() -> None:
+    named = read_answer(encode(WitnessStatus(witness="lacks data", members=("a1",))))
+    assert [named.lacks_data_of(member) for member in ("a1", "b2", "")] == [True, False, False]
+    assert not read_answer(encode(WitnessStatus(witness="lacks data", members=()))).lacks_data_of("b2")
+    of_earlier_release = read_answer(b'{"witness": "lacks data"}')
+    assert [of_earlier_release.lacks_data_of(member) for member in ("a1", "")] == [True, False]
+
+
 # ---------------------------------------------------------------- leaving
 
 
@@ -264,9 +274,10 @@ async def nodes_that_list(folder: WitnessFolder, *lists: str | None) -> AsyncIte
     async with contextlib.AsyncExitStack() as running:
         nodes = list[WitnessedNode]()
         for number, url in enumerate(lists, 1):
-            body = json.dumps([{"id": 1, "peerURLs": [url]}]).encode()
 
-            async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, body: bytes = body) -> None:
+            async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, url: str | None = url) -> None:
+                own = f"https://{HERE}:{writer.get_extra_info('sockname')[1]}"
+                body = json.dumps([{"id": 1, "peerURLs": [own if url == OWN else url]}]).encode()
                 await reader.readuntil(b"\r\n\r\n")
                 writer.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % len(body) + body)
                 await writer.drain()
@@ -303,6 +314,22 @@ async def test_a_witness_leaves_when_most_nodes_count_no_vote_of_it(tmp_path: Pa
     async with nodes_that_list(folder, "https://other:1", "https://other:1", None):
         await leave_cluster(FilePaths(tmp_path), "alpha", force=False)
     assert not folder.path.exists()
+
+
+@pytest.mark.parametrize(("second", "leaves"), [("https://other:1", True), (None, False)])
+async def test_own_member_that_lists_itself_counts_only_if_too_few_nodes_answer(
+    tmp_path: Path, second: str | None, *, leaves: bool
+) -> None:
+    """A removed member can end before it learns of its removal. It runs for a moment after each of its restarts."""
+    folder = joined(tmp_path)
+    async with nodes_that_list(folder, "https://other:1", second, OWN):
+        record = folder.record()
+        folder.write_record(replace(record, nodes=record.nodes[:2], peer_port=record.nodes[2].peer_port))
+        if leaves:
+            await leave_cluster(FilePaths(tmp_path), "alpha", force=False)
+        else:
+            assert (await refusal(tmp_path, "alpha", force=True))[0] == "witness_votes"
+    assert folder.path.exists() != leaves
 
 
 async def test_witness_leaves_only_by_force_if_too_few_nodes_answer(tmp_path: Path) -> None:

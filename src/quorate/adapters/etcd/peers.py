@@ -46,6 +46,13 @@ class PeerAnswer(LocalValue):
     runs: bool
     witness_message: str = ""
     certificate: bytes = b""
+    members: tuple[str, ...] | None = None
+    """The members that `witness_message` is about; None if the witness host does not say it."""
+
+    def lacks_data_of(self, member: str) -> bool:
+        """Return True if the witness host cannot run this member. An answer can be older than the member."""
+        is_meant = bool(member) if self.members is None else member in self.members
+        return self.witness_message == "lacks data" and is_meant
 
 
 class Peers:
@@ -93,9 +100,10 @@ def read_answer(body: bytes) -> PeerAnswer:
     A witness host without a member sends a `WitnessStatus`; any other answer comes from a member.
     """
     try:
-        return PeerAnswer(runs=False, witness_message=decode(body, WitnessStatus).witness)
+        status = decode(body, WitnessStatus)
     except Damaged:
         return PeerAnswer(runs=True)
+    return PeerAnswer(runs=False, witness_message=status.witness, members=status.members)
 
 
 def read_members(body: bytes, where: str) -> tuple[Member, ...]:

@@ -69,3 +69,8 @@ def witness_decision(listed: Iterable[ListedMember], kept: int, made: frozenset[
     if kept:
         return RunMember(kept)
     return MemberDataLost(seen[0].id) if seen else NoMember()
+
+
+def forgotten_members(listed: Iterable[ListedMember], made: frozenset[int]) -> frozenset[int]:
+    """Return the members that ran at this host's address, but that its disk does not know: the disk is older."""
+    return frozenset(member.id for member in listed if member.started and member.id not in made)

@@ -121,3 +121,5 @@ class WitnessStatus(Value, frozen=True, kw_only=True):
 
     witness: str
     """`waiting`: no member runs yet. `lacks data`: the member ran here before, but newer data of it are lost."""
+    members: tuple[str, ...] | None = None
+    """With `lacks data`: the ids of the members that are meant, in hexadecimal. None if an earlier release answers."""

@@ -12,6 +12,7 @@ from typing import Final
 from quorate.adapters.etcd.peers import Peers, PeerUnreachable
 from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
+from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.paths import FilePaths
@@ -36,6 +37,8 @@ class WitnessCheck:
         self._peers: Peers | None = None
         self._next_check_at = 0.0
         self._missed = 0
+        self._member = ""
+        """The database member that `storage_status` is about."""
 
     async def aclose(self) -> None:
         """Close the connection to the witness host."""
@@ -48,6 +51,9 @@ class WitnessCheck:
         if spec.kind != "witness":
             self.storage_status = self.problem = None
             return
+        if spec.member != self._member and self.storage_status is not None:
+            self.storage_status = replace(self.storage_status, lacks_data=False)
+        self._member = spec.member
         now = boot_time_s()
         if now < self._next_check_at:
             return
@@ -72,7 +78,7 @@ class WitnessCheck:
         self.storage_status = StorageProcessStatus(
             reached=True,
             runs=answer.runs,
-            lacks_data=answer.witness_message == "lacks data",
+            lacks_data=answer.lacks_data_of(spec.member),
             problem=answer.witness_message,
         )
 

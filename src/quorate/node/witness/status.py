@@ -68,10 +68,13 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
         why = state.problem
         raise Refused([error("witness_vote_unchecked", where="cluster", override="--force", cluster=name, problem=why)])
     lists = {} if state.problem else await _nodes_that_list_member(folder)
+    silent = [node for node in state.nodes if node not in lists]
+    nodes_know = len(state.nodes) - len(silent) >= majority_of(len(state.nodes))
+    if nodes_know:
+        lists.pop("", None)  # a removed member is started again and again, and still lists itself
     if any(lists.values()):
         raise Refused([error("witness_votes", where="cluster", cluster=name)])
-    silent = [node for node in state.nodes if node not in lists]
-    if len(state.nodes) - len(silent) < majority_of(len(state.nodes)) and not force:
+    if not nodes_know and not force:
         nodes = ", ".join(silent) or "any node"
         raise Refused([error("witness_vote_unknown", where="cluster", override="--force", cluster=name, nodes=nodes)])
     return LeftCluster(cluster_name=name, kept=str(await in_thread(archive_folder, folder)))

@@ -43,6 +43,7 @@ from quorate.core.quorum.witness_host import (
     NoMember,
     RunMember,
     WitnessHostDecision,
+    forgotten_members,
     witness_decision,
 )
 from quorate.files import key_names
@@ -129,36 +130,38 @@ class WitnessedCluster:
         match decision:
             case RunMember(id=member):
                 if await self._may_vote(member):
-                    await self._run_member(member, ())
+                    await self._run_member(peers, member, ())
                 else:  # the cluster removes the member and adds a new one, as if all its data were lost
-                    await self._answer_until_change(peers, "lacks data", decision)
+                    await self._answer_until_change(peers, "lacks data", listed, decision)
             case CreateMember(id=member, former=former):
                 await in_thread(self._folder.archive_data, former)
                 await in_thread(self._folder.note_created, member)
                 initial = next(m for m in listed if (own := self._own_member(m)) is not None and own.id == member)
-                await self._run_member(member, initial)
+                await self._run_member(peers, member, initial)
             case NoMember():
                 self._log_once("waiting: the cluster has not added the database member of this witness host yet")
-                await self._answer_until_change(peers, "waiting", decision)
+                await self._answer_until_change(peers, "waiting", listed, decision)
             case MemberDataLost(id=member):
                 self._log_once(
                     f"the data of database member {member:x} are missing in {self._folder.path}; this witness "
                     "host needs a new member"
                 )
-                await self._answer_until_change(peers, "lacks data", decision)
+                await self._answer_until_change(peers, "lacks data", listed, decision)
 
     async def _decide(self, peers: Peers) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
         listed = await self._listed(peers)
-        own_members = (self._own_member(members) for members in listed)
-        found = (member for member in own_members if member is not None)
-        return listed, witness_decision(found, self._folder.kept(), self._folder.created_members())
+        return listed, witness_decision(self._own_members(listed), self._folder.kept(), self._folder.created_members())
 
-    async def _answer_until_change(self, peers: Peers, reported_state: str, former: WitnessHostDecision) -> None:
-        """Tell the nodes why no member runs, until the decision of `core.quorum.witness_host` changes."""
-        async with self._status_server(reported_state):
+    async def _answer_until_change(
+        self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], former: WitnessHostDecision
+    ) -> None:
+        """Tell the nodes why the listed members do not run, until the decision changes or other members are listed."""
+        meant = {member.id for member in self._own_members(listed)}
+        async with self._status_server(reported_state, meant):
             while True:
                 await asyncio.sleep(CHECK_INTERVAL_S)
-                if (await self._decide(peers))[1] != former:
+                listed, decision = await self._decide(peers)
+                if decision != former or not {member.id for member in self._own_members(listed)} <= meant:
                     return
 
     def _log_once(self, text: str) -> None:
@@ -175,6 +178,9 @@ class WitnessedCluster:
             if isinstance(answer, BaseException) and not isinstance(answer, PeerUnreachable):
                 raise answer
         return [answer for answer in answers if not isinstance(answer, BaseException)]
+
+    def _own_members(self, listed: Iterable[tuple[Member, ...]]) -> list[ListedMember]:
+        return [own for members in listed if (own := self._own_member(members)) is not None]
 
     def _own_member(self, members: Iterable[Member]) -> ListedMember | None:
         url = f"https://{self._record.address}:{self._record.peer_port}"
@@ -221,7 +227,7 @@ class WitnessedCluster:
                         self._log_once(f"waiting: the nodes have not said yet if the disk of member {member:x} is new")
                         await asyncio.sleep(ASK_PAUSE_S)
 
-    async def _run_member(self, member: int, listed: tuple[Member, ...]) -> None:
+    async def _run_member(self, peers: Peers, member: int, listed: tuple[Member, ...]) -> None:
         """Run the database member until it ends, or until the task is cancelled."""
         self._log_once(f"database member {member:x} is running")
         # Nodes connect from changing addresses. So etcd checks that the cluster's own authority signed a node's
@@ -235,7 +241,9 @@ class WitnessedCluster:
         finally:
             await end_owned(process, END_LIMIT_S)
         self._log_once(f"database member {member:x} has ended with status {status}: see {self._folder.log}")
-        async with self._status_server("waiting"):
+        # A removed member ends at once. If the disk is older than its successor, only the nodes can make a new member.
+        forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._folder.created_members())
+        async with self._status_server("lacks data" if forgotten else "waiting", forgotten):
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     def _settings(self, member: int, listed: tuple[Member, ...]) -> MemberSettings:
@@ -258,9 +266,9 @@ class WitnessedCluster:
     # ---------------------------------------------------------------- requests
 
     @contextlib.asynccontextmanager
-    async def _status_server(self, reported_state: str) -> AsyncIterator[None]:
+    async def _status_server(self, reported_state: str, meant: Iterable[int] = ()) -> AsyncIterator[None]:
         """Run a small server at the member's address, which tells the nodes why no member runs."""
-        body = encode(WitnessStatus(witness=reported_state))
+        body = encode(WitnessStatus(witness=reported_state, members=tuple(f"{member:x}" for member in meant)))
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         answer = head.encode() + b"Connection: close\r\n\r\n" + body
 
