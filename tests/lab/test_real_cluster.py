@@ -86,7 +86,7 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
         for node in (PREFERRED_NODE, "node1"):
             cluster.scenario.cli(node, "node", "stop", node, "--wait")
         cluster.until_answering("node3")
-        cluster.until_cluster_had_its_chance("node3")
+        cluster.until_leases_outlast_a_takeover("node3")
         assert cluster.scenario.answering() == "node3"
         assert cluster.owners_since(began_s).count("node3") == 1, "it never ended there"
 

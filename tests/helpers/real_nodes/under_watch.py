@@ -136,16 +136,16 @@ class Cluster:
         until(f"{nodes} renew their leases", lambda: all(map(is_renewed, nodes)))
 
     def until_cluster_had_its_chance(self, *nodes: str) -> None:
-        """Wait for evidence that the cluster has finished its reaction to a fault. `nodes` must keep their leases."""
+        """Wait for evidence that the cluster has finished its reaction to a fault. Two or more `nodes` keep their leases."""
         self.until_leases_outlast_a_takeover(*nodes)
-        self.until_coordinator_decides_again(nodes[0])
+        self.until_coordinator_decides_again(*nodes[:2])
 
-    def until_coordinator_decides_again(self, asked: str) -> None:
-        """Let the coordinator start a new, empty group on this node. Both have then handled all earlier changes."""
+    def until_coordinator_decides_again(self, asked: str, other: str) -> None:
+        """Let the coordinator move a new, empty group between two nodes. It has then handled all earlier changes."""
         self.until_state(asked, "up", asked)
         self.scenario.cli(asked, "group", "create", LATER_GROUP, "--preferred", asked)
         try:
-            self.scenario.cli(asked, "group", "online", LATER_GROUP, "--wait")
+            self.scenario.cli(asked, "group", "move", LATER_GROUP, "--to", other, "--wait")
         finally:
             self.scenario.cli(asked, "group", "destroy", LATER_GROUP, "--yes")
 
