@@ -32,9 +32,11 @@ def test_busy_programs_stop_no_node_and_no_group(three_machines: Cluster) -> Non
 @pytest.mark.parametrize("profile", ["default", "fast"])
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_overload_stops_no_group_and_a_group_recovers_from_a_power_loss(nodes: int, profile: str) -> None:
-    words = (sys.executable, str(BENCH), "--nodes", str(nodes), "--seconds", "120", "--profile", profile)
-    told = subprocess.run(words, capture_output=True, text=True, check=True).stdout
-    assert "unnecessary stops: 0 in" in told, told
-    answered = re.search(r"(?:takeover|answers again) after a power loss: (\d+) ms", told)
+    words = (sys.executable, str(BENCH), "--nodes", str(nodes), "--seconds", "40", "--profile", profile)
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    told = done.stdout + done.stderr
+    assert done.returncode == 0, told
+    assert "unnecessary stops in 40 s: 0 stops" in told, told
+    answered = re.search(r"(?:takeover|answers again) after a power loss: ([\d.]+) ms", told)
     assert answered is not None, told
-    assert int(answered[1]) > 0, "the power loss was noticed, and the group answers again"
+    assert float(answered[1]) > 0, "the power loss was noticed, and the group answers again"

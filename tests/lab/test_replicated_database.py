@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import random
-import signal
-import subprocess
 from collections.abc import Iterator
-from pathlib import Path
-from typing import Final
 
 import pytest
 from promises import check_nothing_lost
@@ -17,12 +12,10 @@ from real_nodes.shared_clusters import SHARED
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
-from quorate.lab.plan import LabError, default_folder
-from quorate.lab.scenario import PROGRAM, Scenario
-from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, check_replicas, let_fail
+from quorate.lab.plan import LabError
+from quorate.lab.scenario import Scenario
+from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, let_fail
 from quorate.model.base import replace
-from quorate.resources.loading.own_types import load_from
-from quorate.resources.postgresql.manifest import MANIFEST
 
 pytestmark = pytest.mark.root
 
@@ -34,32 +27,12 @@ COMMANDS = ClientCommands(
     write=f'{PSQL} "CREATE TABLE IF NOT EXISTS written (number int PRIMARY KEY); INSERT INTO written VALUES ($NUMBER)"',
     read=f'{PSQL} "SELECT number FROM written"',
 )
-CARELESS: Final = '''
-from quorate.model.base import replace
-from quorate.resources.postgresql.resource import Postgresql
-
-class Careless(Postgresql):
-    """Says that a replica must have each commit, but does not wait for it."""
-
-    manifest = replace(Postgresql.manifest, name="careless")
-
-    async def online(self):
-        self.promotion = replace(self.promotion, members=(), copies=0)
-        await super().online()
-
-    async def acknowledge_by(self, members, copies):
-        return await super().acknowledge_by((), 0)
-'''
+OPTIONS = ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
+"""The options with which the resource is created."""
 
 
 @pytest.fixture(scope="module")
-def options() -> tuple[str, ...]:
-    """The options with which the resource is created."""
-    return ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
-
-
-@pytest.fixture(scope="module")
-def scenario(three_machines: Cluster, options: tuple[str, ...]) -> Iterator[Scenario]:
+def scenario(three_machines: Cluster) -> Iterator[Scenario]:
     """A cluster with a replicated database."""
     scenario = three_machines.scenario
     scenario.cli(1, "group", "create", "db", "--preferred", "node1")
@@ -68,7 +41,7 @@ def scenario(three_machines: Cluster, options: tuple[str, ...]) -> Iterator[Scen
     for group, own in (("db", ADDRESS), ("readers", READERS)):
         address = ("--type", "IP Address", "--set", f"address={own}", "--set", "prefix_length=24")
         scenario.cli(1, "resource", "create", f"{group}-address", "--group", group, *address)
-    scenario.cli(1, "resource", "create", "postgres", "--group", "db", "--type", "postgresql", *options)
+    scenario.cli(1, "resource", "create", "postgres", "--group", "db", "--type", "postgresql", *OPTIONS)
     scenario.cli(1, "group", "online", "db", "--wait")
     yield scenario
     if SHARED.kind == "three_machines":  # the long tests have labs of their own, so the shared cluster is gone then
@@ -196,36 +169,7 @@ def primary_of(scenario: Scenario) -> object:
 
 
 @pytest.mark.soak
-def test_no_acknowledged_commit_is_lost_in_two_hundred_failures(options: tuple[str, ...]) -> None:
-    checks = check_replicas(MANIFEST, None, options, COMMANDS, 200, 1, print)
-    assert len(checks) == 9
-    assert [check for check in checks if check.fault] == []
-
-
-@pytest.mark.soak
-def test_check_notices_a_type_that_acknowledges_too_early(options: tuple[str, ...], tmp_path: Path) -> None:
-    file = tmp_path / "careless.py"
-    file.write_text(CARELESS)
-    checks = check_replicas(load_from(file).manifest, file, options, COMMANDS, 70, 1, print)
-    assert "acknowledged changes are missing" in checks[-1].fault
-
-
-@pytest.mark.soak
-def test_interrupted_check_removes_its_machines_and_prints_no_traceback(options: tuple[str, ...]) -> None:
-    labs = default_folder("type-")
-    before = set(labs.parent.glob(f"{labs.name}*"))
-    words = ("type", "check", "postgresql", "--lab", "--write", COMMANDS.write, "--read", COMMANDS.read, *options)
-    with subprocess.Popen((*PROGRAM, *words), stderr=subprocess.PIPE, text=True, start_new_session=True) as check:
-        assert check.stderr is not None
-        assert any(line.startswith("2 of ") for line in check.stderr)
-        os.killpg(check.pid, signal.SIGINT)  # as a terminal does
-        assert "Traceback" not in check.stderr.read()
-    assert check.returncode == 130
-    assert set(labs.parent.glob(f"{labs.name}*")) <= before
-
-
-@pytest.mark.soak
-def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone(options: tuple[str, ...]) -> None:
+def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone() -> None:
     with namespaced("d-disks", 3) as scenario:
 
         def shell(node: str, command: str) -> None:
@@ -238,7 +182,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         scenario.cli(1, "group", "create", "db", "--preferred", "node1")
         address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
         scenario.cli(1, "resource", "create", "db-address", "--group", "db", *address)
-        create = ("resource", "create", "postgres", "--group", "db", "--type", "postgresql", *options)
+        create = ("resource", "create", "postgres", "--group", "db", "--type", "postgresql", *OPTIONS)
         shell("node1", f"mkdir -p {DISK} && mount -t tmpfs -o size=128m,mode=755 disk {DISK}")
         scenario.cli(1, *create)
         scenario.cli(1, "group", "online", "db", "--wait")

@@ -30,7 +30,8 @@ UNIT = (
 def lab() -> Iterator[Lab]:
     """Two nodes with systemd, which form a cluster."""
     with with_systemd("systemd", 2) as made:
-        made.recipe(lambda _: None).bring_up()
+        made.recipe(lambda _: None).bring_up()  # it returns before node2 answers
+        until("node2 is up", lambda: node_states(made, 2) == {"node1": "up", "node2": "up"}, LIMIT_S)
         yield made
 
 
@@ -71,7 +72,6 @@ def test_every_user_of_a_lab_machine_can_use_the_paths_of_the_package(lab: Lab) 
 
 @pytest.mark.soak
 def test_support_archive_has_what_the_sentinels_wrote_into_the_journal(lab: Lab) -> None:
-    until("node2 answers", lambda: node_states(lab, 2) == {"node1": "up", "node2": "up"}, LIMIT_S)
     quorate_output(lab, 1, "support-bundle", "--hours", "1", "--to", "/tmp/found.tar.gz")
     for number in (1, 2):
         journal = output(lab, "tar", "-xzOf", "/tmp/found.tar.gz", f"found/node{number}/logs/journal.log")

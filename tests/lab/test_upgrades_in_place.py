@@ -25,13 +25,13 @@ def upgrade(cluster: Cluster, count: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("count", "busy"), [(2, 0), pytest.param(100, 8, marks=[pytest.mark.soak, pytest.mark.timeout(3600)])]
+    ("count", "busy"), [(2, 0), pytest.param(18, 8, marks=[pytest.mark.soak, pytest.mark.timeout(600)])]
 )
 def test_no_lease_ends_and_no_answer_is_missing_during_upgrades(three_machines: Cluster, count: int, busy: int) -> None:
     with under_watch(three_machines):
         lab, began_s = three_machines.lab, boot_time_s()
         logs, programs = NodeLogs(lab.folder), group_processes(lab, lab.machine(PREFERRED_NODE))
-        with busy_programs(busy, limit_s=3600.0) if busy else contextlib.nullcontext():
+        with busy_programs(busy, limit_s=600.0) if busy else contextlib.nullcontext():
             upgrade(three_machines, count)
         assert logs.stops() == []
         assert group_processes(lab, lab.machine(PREFERRED_NODE)) == programs

@@ -5,6 +5,7 @@ The client logs every write that was acknowledged. The test compares this log wi
 
 from __future__ import annotations
 
+import contextlib
 import subprocess
 import sys
 from pathlib import Path
@@ -34,6 +35,12 @@ def numbers(log: Path) -> list[int]:
     return [int(line) for line in text.rpartition("\n")[0].splitlines()]
 
 
+def is_writer(pid: int) -> bool:
+    with contextlib.suppress(OSError):
+        return store_writer.__file__ in Path(f"/proc/{pid}/cmdline").read_text()
+    return False
+
+
 def members(lab: Lab, node: str) -> list[int]:
     return backends.processes_by_role(lab.backend.processes(lab.machine(node))).get("etcd", [])
 
@@ -54,7 +61,8 @@ def test_every_acknowledged_write_survives_the_kill_of_any_member(three_machines
         goal = len(numbers(log)) + WRITES
         until("writes go on", lambda: len(numbers(log)) >= goal)
     finally:
-        writing.kill()  # this kills only the outer process; the inner one writes until the lab ends
+        inside = (pid for pid in lab.backend.processes(lab.machine("node2")) if is_writer(pid))
+        backends.kill([writing.pid, *inside])  # later tests share this cluster
         writing.wait()
     acknowledged = set(numbers(log))
     for node in NODES:
