@@ -136,7 +136,7 @@ class Cluster:
         until(f"{nodes} renew their leases", lambda: all(map(is_renewed, nodes)))
 
     def until_cluster_had_its_chance(self, *nodes: str) -> None:
-        """Wait for evidence that the cluster has finished its reaction to a fault. Two or more `nodes` keep their leases."""
+        """Wait for evidence that the reaction to a fault is over. The `nodes`, two or more, must keep their leases."""
         self.until_leases_outlast_a_takeover(*nodes)
         self.until_coordinator_decides_again(*nodes[:2])
 
