@@ -76,7 +76,7 @@ def test_disk_moves_with_its_data_only_after_its_lost_node_is_confirmed_off(
         cluster.until_state("node1", "down", "node3")
         cluster.until_coordinator_decides_again("node2", "node3")
         assert "/run/first" not in cluster.execute("node2", "cat", "/proc/mounts")
-        assert "the proof 'fenced'" in quorate_output(lab, 3, "explain", "group", "first")
+        assert "requires the proof 'watchdog'" in quorate_output(lab, 3, "explain", "group", "first")
         quorate_output(lab, 3, "node", "confirm-off", "node1", "--yes")
 
         def has_moved() -> bool:

@@ -138,16 +138,16 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
         entries = failover_phases.read(lab.folder, began_s)
         return {entry.machine for entry in entries if "--prevent-quorum" in str(entry.fields.get("detail"))}
 
-    def know_it(*, node1_is_heard: bool) -> bool:
-        told = [quorate(lab, node, "cluster", "status", "--json").stdout for node in (2, 3)]
-        idle, silent = "the database of node2, node3 does not run", "heartbeats arrive from node1"
-        return all(idle in text and (silent not in text) == node1_is_heard for text in told)
+    def hear(nodes: str) -> bool:
+        text = f"the database of {nodes} does not run, or has no majority"
+        return all(text in quorate(lab, node, "cluster", "status", "--json").stdout for node in (2, 3))
 
     three.until("both have decided to wait", lambda: waiting() == {"node2", "node3"})
-    three.until("they hear each other", lambda: know_it(node1_is_heard=False))
+    three.until("they hear each other", lambda: hear("node2, node3"))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3))
     lab.power_on(1, program=PROGRAM)
-    three.until("they hear that the member of node1 runs", lambda: know_it(node1_is_heard=True))
+    three.until("node1 has started its member", lambda: _runs(lab, 1, "etcd"))
+    three.until("they hear node1", lambda: hear("node1, node2, node3"))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3)), "one vote of three is no active cluster"
     lab.power_off(3)
     lab.power_on(3, program=PROGRAM)
