@@ -16,11 +16,11 @@ from real_nodes.made_labs import A_PROGRAM, node_states, quorate, quorate_output
 from real_nodes.under_watch import until
 
 from quorate.adapters import pki
-from quorate.client.tls_socket import TlsSocket
 from quorate.files import key_names
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
+from quorate.runtime.tls_socket import TlsSocket
 
 pytestmark = pytest.mark.etcd
 
