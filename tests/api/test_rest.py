@@ -13,12 +13,15 @@ from loop_clock import pass_time
 from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
 from twins.store_memory import Fault
 
+from quorate.adapters.quorum_storage.directory import Directory
+from quorate.adapters.quorum_storage.witness_share import Share
 from quorate.api import text_views
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
 from quorate.control.nodes.pause_drain_stop import answer_unrecorded_stop
 from quorate.core.cluster_view import ClusterView
+from quorate.files.mounts import Mount
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -182,6 +185,39 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
             "group web could not start on node1 (s: exit 1) or on node3 (s: exit 1); it runs on node2"
         )
         assert told["remedy"].startswith("remove the cause of the failure on node1")
+
+
+@pytest.mark.conformance("QU-08")
+async def test_storage_without_locks_cannot_become_the_quorum_resource(rest: Rest, tmp_path: Path) -> None:
+    storage = Directory(tmp_path, limit_s=20.0, find_mount=lambda path: Mount(path, "nfs", "server"))
+    rest.world.storage_complaints[str(tmp_path)] = await storage.check()
+    async with rest.local() as http:
+        answer = await http.patch("/v1/quorum", json={"model": "node_and_disk_majority", "directory": str(tmp_path)})
+    assert codes(answer) == {"quorum_storage_without_locks"}
+    assert rest.world.view.quorum_spec.model == "node_majority"
+
+
+@pytest.mark.conformance("RT-21")
+async def test_preview_checks_the_path_of_a_share_witness_and_changes_nothing(tmp_path: Path, rest: Rest) -> None:
+    there, missing = tmp_path / "share", tmp_path / "missing"
+    there.mkdir()
+    revision = rest.world.engine.engine.revision
+    async with rest.local() as http:
+        for path in (there, missing):
+            rest.world.storage_complaints[str(path)] = await Share(path, "c-1", limit_s=20.0).check()
+            answer = await http.patch("/v1/quorum?preview=true", json={"model": "light_witness", "share": str(path)})
+            assert ("witness_share_missing" in answer.text) is (path == missing)
+    assert rest.world.engine.engine.revision == revision
+
+
+@pytest.mark.conformance("AP-10")
+async def test_every_query_refuses_a_name_that_does_not_exist(rest: Rest) -> None:
+    paths = [route.path for route in ROUTES if route.method == "GET" and "{name}" in route.path]
+    assert {"/v1/groups/{name}", "/v1/resources/{name}", "/v1/nodes/{name}"} <= set(paths)
+    async with rest.local() as http:
+        for path in paths:
+            answer = await http.get(path.replace("{name}", "4711"))
+            assert answer.status_code == 404 or codes(answer) in ({"incident_unknown"}, {"change_unknown"}), path
 
 
 async def test_request_that_waits_is_answered_when_the_group_is_online(rest: Rest) -> None:

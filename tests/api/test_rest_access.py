@@ -71,10 +71,17 @@ async def test_every_route_refuses_callers_below_its_role(rest: Rest, role: str)
                         assert (answer.status_code, codes(answer)) == (403, {"not_allowed"}), route
 
 
+@pytest.mark.conformance("AP-03")
 def test_viewer_can_change_only_the_own_access() -> None:
     changing = {route.path for route in ROUTES if route.changes and route.role is Role.VIEWER}
     question = "/v1/configuration/compare"  # changes nothing
     assert changing == {"/v1/me/certificate", "/v1/sign-in-link", question}
+
+
+@pytest.mark.conformance("MV-11")
+def test_only_operators_and_administrators_can_move_a_group_or_take_it_offline() -> None:
+    roles = {route.path: route.role for route in ROUTES if route.method == "POST"}
+    assert roles["/v1/groups/{name}/move"] == roles["/v1/groups/{name}/offline"] == Role.OPERATOR
 
 
 async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refused(rest: Rest) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import subprocess
 import sys
@@ -270,7 +271,7 @@ def test_views_of_a_resource_with_a_checkpoint_can_be_read(line: CommandLine) ->
 
 
 @pytest.mark.conformance("GR-05")
-def test_group_destroy_stops_an_online_group_and_deletes_it_with_its_resources(line: CommandLine) -> None:
+def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandLine) -> None:
     make_web(line)
     line.run("group", "online", "web")
     line.do(line.world.report_desired_states("web"))
@@ -282,6 +283,25 @@ def test_group_destroy_stops_an_online_group_and_deletes_it_with_its_resources(l
     assert not line.world.view.groups
     assert not line.world.view.resources
     assert not line.world.view.facts
+
+
+@pytest.mark.conformance("GR-05")
+def test_one_destroy_command_stops_an_online_group_and_deletes_it(line: CommandLine) -> None:
+    make_web(line)
+    line.run("group", "online", "web")
+    world = line.world
+    line.do(world.report_desired_states("web"))
+
+    async def stop_on_request() -> None:
+        while world.view.intent(world.group_id("web")).persistent_state:
+            await world.events.wait_for_change()
+        await world.report_desired_states("web")
+
+    owner = asyncio.run_coroutine_threadsafe(stop_on_request(), line.loop)
+    assert line.run("group", "destroy", "web", "--yes") == "web: destroyed\n"
+    owner.result()
+    assert not world.view.groups
+    assert not world.view.resources
 
 
 def test_rename_and_move_to_group_commands_report_their_result(line: CommandLine) -> None:

@@ -35,6 +35,7 @@ def owner(cluster: Cluster) -> str:
     return cluster.group("web").owner
 
 
+@pytest.mark.conformance("AP-01")
 def test_program_reads_the_cluster_through_any_node_by_its_name_or_address(nodes: TwoNodes) -> None:
     for name in ("alpha", f"127.0.0.1:{nodes.proxies[1].port}", ""):
         with open_cluster(name) as cluster:
@@ -95,6 +96,7 @@ def test_refused_change_names_every_problem_with_its_remedy(nodes: TwoNodes) -> 
     assert found == [("name_unknown", "did you mean web?"), ("name_unknown", "did you mean node2?")]
 
 
+@pytest.mark.conformance("AP-01")
 def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
     nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:

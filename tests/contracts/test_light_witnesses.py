@@ -168,6 +168,7 @@ async def test_strange_folder_on_the_share_does_not_hide_the_record(tmp_path: Pa
     assert await way.read() == record(1, BOTH)
 
 
+@pytest.mark.conformance("RT-21")
 async def test_missing_folder_or_a_file_is_refused_as_a_light_witness(tmp_path: Path) -> None:
     assert [p.code for p in await Share(tmp_path / "nowhere", "c-1", limit_s=120.0).check()] == [
         "witness_share_missing"

@@ -385,6 +385,7 @@ async def test_storage_whose_folder_is_missing_is_reported_as_lost(tmp_path: Pat
     await control.give_up()
 
 
+@pytest.mark.conformance("QU-08")
 @pytest.mark.parametrize("kind", ["cifs", "nfs", "fuse.sshfs"])
 async def test_storage_without_locks_is_refused(tmp_path: Path, kind: str) -> None:
     way = Directory(tmp_path, limit_s=20.0, find_mount=lambda path: Mount(path, kind, "server"))

@@ -8,14 +8,17 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from in_memory.quiet_host import QuietHost
 from own_user import OWN_USER
 from real_nodes.host_under_test import HostUnderTest, bring_online, processes_with, require_root
 
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
+from quorate.resource_host.lifecycle import phases
+from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_script import MANIFEST, GenericScript
-from quorate.sdk.memory import MemoryContext, World
+from quorate.sdk.memory import MemoryContext, MemoryProcesses, World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from quorate.sdk.testing import run_calls
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState
@@ -43,6 +46,20 @@ async def test_failed_start_of_a_script_says_if_another_attempt_can_succeed(
     outcome = await run_calls(GenericScript, SCRIPT, World(answer_call=lambda *_: (exit_code, False)), "online")
     assert type(outcome.problem) is problem
     assert f"exited with code {exit_code} when it was called with start" in str(outcome.problem)
+
+
+@pytest.mark.conformance("RT-20", "FR-19")
+@pytest.mark.parametrize(("good_calls", "action"), [(1, "start"), (3, "status")], ids=["start", "health check"])
+async def test_failure_of_a_script_is_logged_with_its_exit_code(good_calls: int, action: str) -> None:
+    """To come online, the script is called with `stop`, `start` and `status`."""
+    exit_codes, host = iter([0] * good_calls + [9]), QuietHost()
+    host.processes = MemoryProcesses(World(answer_call=lambda *_: (next(exit_codes, 0), False)))
+    spec = Open("r", "generic_script", "r", SCRIPT, is_alive_poll_interval_ms=1)
+    instance = Instance(spec, GenericScript, complete_properties(MANIFEST, SCRIPT), host)
+    instance.handle_event(phases.OnlineWanted())
+    await host.until_state(ReportedState.FAILED)
+    await instance.close()
+    assert any(f"exited with code 9 when it was called with {action}" in text for _, text in host.logged)
 
 
 @pytest.mark.conformance("RT-20")

@@ -1,4 +1,4 @@
-"""What the watchdog thread of a host reports at each check of the lease.
+"""What the watchdog thread of a host reports at each check of the lease and of the running calls.
 
 `test_host_process` tests the thread itself.
 """
@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.watchdog_thread import SLEEP_LIMIT_S, WatchdogThread
+from quorate.resource_host.watchdog_thread import PING_INTERVAL_S, SLEEP_LIMIT_S, WatchdogThread
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
@@ -28,10 +28,11 @@ class Watched:
         self.page = LeaseWriter(folder / "lease")
         self.page.write(1, LONG_S)
         self.loop = loop
+        self.calls = CallTable()
         self.reported: list[set[str]] = []
         lease = LeaseReader(folder / "lease")
         self.keeper = WatchdogThread(
-            loop, CallTable(), lease, 0.15, folder / "offender", lambda over: self.reported.append(set(over))
+            loop, self.calls, lease, 0.15, folder / "offender", lambda over: self.reported.append(set(over))
         )
 
     def check(self, now_s: float = NOW_S) -> list[set[str]]:
@@ -75,6 +76,30 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
     assert watched.check(LONG_S + 1.0) == []
     watched.page.write(1, 0.0)
     assert watched.check(LONG_S + 1.0) == [{"s"}], "a second end is told as the first was"
+
+
+@pytest.mark.conformance("RM-05")
+def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watched) -> None:
+    with watched.calls.running("r", "is_alive", 7.0):
+        call = watched.calls.longest()
+        assert call is not None
+        assert watched.keeper.find_hanging_call(call.since_s + 7.0) is None
+        assert watched.keeper.find_hanging_call(call.since_s + 7.001) == call
+
+
+@pytest.mark.conformance("RM-05")
+@pytest.mark.parametrize("blocks", [True, False], ids=["blocks the host", "waits"])
+def test_start_keeps_other_resources_waiting_no_longer_than_its_time_limit(watched: Watched, blocks: bool) -> None:
+    """A start may take long, but not block the event loop. The limit counts from the first ping without an answer."""
+    with watched.calls.running("r", "online", 7.0, pending=True):
+        call = watched.calls.longest()
+        assert call is not None
+        pinged_s = call.since_s + PING_INTERVAL_S
+        assert watched.keeper.find_hanging_call(pinged_s) is None
+        assert watched.keeper.find_hanging_call(pinged_s + 7.0) is None
+        if not blocks:
+            watched.loop.run_until_complete(asyncio.sleep(0))
+        assert watched.keeper.find_hanging_call(pinged_s + 7.001) == (call if blocks else None)
 
 
 def test_sleeping_thread_watches_the_lease_as_soon_as_a_resource_starts(watched: Watched) -> None:

@@ -66,7 +66,6 @@ def test_owner_may_stop_its_group_only_after_a_resource_has_failed() -> None:
     assert judge(world) == ""
 
 
-@pytest.mark.conformance("ST-11")
 def test_node_that_changes_a_desired_state_violates_a_guarantee() -> None:
     world = settled()
     intent = GroupIntent(persistent_state=True, own_states={"r": False})

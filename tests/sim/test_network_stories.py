@@ -128,7 +128,7 @@ def test_two_nodes_that_do_not_hear_each_other_stay_up_if_a_third_hears_both(who
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.conformance("MB-09")
+@pytest.mark.conformance("MB-09", "MB-04")
 @pytest.mark.parametrize(
     ("nodes", "who"),
     [

@@ -113,8 +113,8 @@ class WatchdogThread:
         while not self._stops:
             now_s = boot_time_s()
             sleep_s = min(SLEEP_LIMIT_S, self.check_lease(now_s))
-            self._check_calls(now_s)
-            self._check_loop(now_s)
+            if (hanging_call := self.find_hanging_call(now_s)) is not None:
+                self._deadlock(hanging_call, now_s)
             for periodic_call in self.periodic_calls:
                 periodic_call(now_s, self._lease_was_valid)
             if self._started_under:
@@ -153,23 +153,24 @@ class WatchdogThread:
             )
         return 0.005
 
-    def _check_calls(self, now_s: float) -> None:
-        overdue = self._calls.overdue(now_s)
-        if overdue is not None:
-            self._deadlock(overdue, now_s)
+    def find_hanging_call(self, now_s: float) -> RunningCall | None:
+        """Return the call that has exceeded its time limit or blocks the event loop; None if there is none.
 
-    def _check_loop(self, now_s: float) -> None:
+        The watchdog thread calls this function at each check.
+        """
+        return self._calls.overdue(now_s) or self._check_loop(now_s)
+
+    def _check_loop(self, now_s: float) -> RunningCall | None:
         if self._ping_sent_s is None:
             if now_s >= self._ping_answered_s + PING_INTERVAL_S:
                 self._ping_sent_s = now_s
                 self._call_in_loop(self._answer_ping)
-            return
+            return None
         limit_s = self._calls.shortest_limit_s()
-        if limit_s is not None and now_s > self._ping_sent_s + limit_s:
-            no_call = RunningCall(
-                " ".join(self._calls.limits_s), "a task or callback", self._ping_sent_s, limit_s, None
-            )
-            self._deadlock(self._calls.longest() or no_call, now_s)
+        if limit_s is None or now_s <= self._ping_sent_s + limit_s:
+            return None
+        no_call = RunningCall(" ".join(self._calls.limits_s), "a task or callback", self._ping_sent_s, limit_s, None)
+        return self._calls.longest() or no_call
 
     def _answer_ping(self) -> None:
         self._ping_answered_s = boot_time_s()

@@ -70,6 +70,7 @@ async def test_nodes_move_with_their_rack_and_an_import_brings_the_exported_tree
     await change(world, "rack1", name="rack9", location="cellar")
     assert [place(world, n) for n in (1, 2)] == [("south", "rack9", "blade"), ("south", "rack9")]
     await delete(world, "north")
+    assert "north" not in {one.name for one in list_fault_domains(world).domains}
     await load(world, exported)
     assert list_fault_domains(world) == exported
     assert [place(world, n) for n in (1, 2, 3)] == [("north", "rack1", "blade"), ("north", "rack1"), ("south", "rack2")]

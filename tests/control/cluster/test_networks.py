@@ -180,7 +180,7 @@ async def test_new_name_of_a_network_replaces_the_old_one_everywhere(world: Node
     assert not (await run(world, renaming("Front", "Front"))).changed
 
 
-@pytest.mark.conformance("NW-11")
+@pytest.mark.conformance("NW-11", "NW-10")
 async def test_only_the_description_of_a_network_interface_can_be_changed(world: NodeInMemory) -> None:
     def describe(**properties: PropertyValue) -> Command:
         return lambda v, o: networks.change_interface(v, "node2 - eth0", PropertyChange(properties=properties), o)
@@ -188,7 +188,8 @@ async def test_only_the_description_of_a_network_interface_can_be_changed(world:
     await run(world, describe(Description="left socket"))
     assert show_interface(world, "node2 - eth0").description == "left socket"
     assert await refused(world, describe(name="other")) == {"property_read_only"}
-    assert await refused(world, describe(role="both")) == {"property_unknown"}
+    assert await refused(world, describe(description="right socket", role="both")) == {"property_unknown"}
+    assert show_interface(world, "node2 - eth0").description == "left socket"
     await run(world, describe(description=""))
     assert show_interface(world, "node2 - eth0").description == ""
 

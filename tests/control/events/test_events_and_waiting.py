@@ -275,8 +275,8 @@ async def test_drain_pauses_the_node_and_is_complete_when_its_groups_have_left(
 @pytest.mark.conformance("ND-09")
 async def test_drain_fails_and_the_node_stays_paused_if_no_node_can_take_the_groups(world: NodeInMemory) -> None:
     await web(world)
+    await run(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o))
     await world.put(*[(f"{keys.INTENT_NODE}{node}", NodeIntent(paused=True)) for node in (2, 3)])
-    await world.put((f"{keys.INTENT_NODE}1", NodeIntent(paused=True, drain="x")))
     assert await wait_for(world, wait.node_drained(1), 30) == "failed"
     assert drain_of(world, "node1") == ("failed", -1)
     assert world.view.node_intent(1).paused

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
-from quorate.control.groups import checkpoints
+from quorate.control.groups import checkpoints, group_sets
 from quorate.control.groups import copy_resource as copying
 from quorate.control.groups import group as groups
 from quorate.control.groups import move_resource as resource_moves
@@ -19,6 +19,7 @@ from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import properties as node_properties
 from quorate.control.queries.objects import show_group, show_resource
+from quorate.control.queries.properties import list_properties
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -26,6 +27,7 @@ from quorate.model.resources.resource_type import Characteristic, Manifest
 from quorate.model.resources.workload import ResourceState, group_state
 from quorate.model.topology import NetworkSpec
 from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import CopyRequest, MoveResourceRequest, NewCheckpoint, NewResource, ResourceChange
 
@@ -106,6 +108,7 @@ async def test_readers_find_the_replicas_of_a_renamed_group(world: NodeInMemory)
     assert show_group(world, "readers").properties["reads_from"] == "shop"
 
 
+@pytest.mark.conformance("RS-12")
 async def test_renamed_resource_keeps_its_id_and_its_place_in_dependency_expressions(world: NodeInMemory) -> None:
     own = show_resource(world, "y").id
     before = len(world.recent_events(1000))
@@ -118,6 +121,20 @@ async def test_renamed_resource_keeps_its_id_and_its_place_in_dependency_express
     ]
     faults = await refused(world, lambda v, o: resources.rename_resource(v, "dusk", NewName(name="-"), o))
     assert faults == ["name_unknown", "name_form"]
+
+
+@pytest.mark.conformance("DP-01")
+async def test_online_request_for_a_resource_includes_its_providers_and_no_others(world: NodeInMemory) -> None:
+    await run(world, lambda v, o: resources.resource_online(v, "a", o))
+    assert {name for name in "abcxy" if show_resource(world, name).desired_state == "online"} == {"a", "x", "y"}
+
+
+@pytest.mark.conformance("FO-19")
+async def test_default_owner_and_time_of_the_last_move_are_shown_after_a_failover(world: NodeInMemory) -> None:
+    await world.assign("web", 2, number=2, cause="node_lost", at_s=1_800_000_060.0)
+    shown = {one.alias: one.value for one in list_properties(world, "group", "web").objects[0].properties}
+    assert shown["DefaultOwner"] == 2
+    assert show_group(world, "web").since.startswith("2027-01-15T08:01:00")
 
 
 @pytest.mark.conformance("RS-10")
@@ -192,6 +209,17 @@ async def test_property_changes_are_reported_as_events_for_every_class_of_object
     before = len(world.recent_events(1000))
     await run(world, lambda v, o: resources.delete_resource(v, "c", o, drop_dependencies=False))
     assert events_since(world, before) == [("resource_deleted", "c")]
+
+
+@pytest.mark.conformance("PP-12")
+async def test_property_changes_of_group_sets_and_interfaces_are_reported_as_events(world: NodeInMemory) -> None:
+    await world.put((keys.SPEC_NETWORK + "n1", NetworkSpec(id="n1", name="a", prefixes=("127.0.1.0/24",))))
+    await run(world, lambda v, o: group_sets.create_set(v, GroupSetRequest(name="tier"), o))
+    before = len(world.recent_events(1000))
+    count, text = PropertyChange(properties={"startup_count": 1}), PropertyChange(properties={"description": "left"})
+    await run(world, lambda v, o: group_sets.change_set_properties(v, "tier", count, o))
+    await run(world, lambda v, o: networks.change_interface(v, "node1 - a", text, o))
+    assert events_since(world, before) == [("set_changed", "tier"), ("network_property", "a")]
 
 
 @pytest.mark.conformance("RS-07")

@@ -348,6 +348,8 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
         await run(world, lambda v, o: groups.group_online(v, "web", o))
     await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     assert "locked" not in show_group(world, "web").flags
+    await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.b")))
+    assert "locked" not in show_group(world, "web").flags, "the lock does not return with its node"
 
 
 NEVER_ONLINE = "it has not been online yet with its present configuration"

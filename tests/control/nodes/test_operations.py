@@ -30,6 +30,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         yield made
 
 
+@pytest.mark.conformance("AP-12")
 async def test_a_move_and_a_drain_are_listed_with_their_ids_and_cancelled_by_them(world: NodeInMemory) -> None:
     await run(world, lambda v, o: pause_node(v, "node2", o))
     moved = await run(world, lambda v, o: move_group(v, "web", MoveRequest(to="node2", queue=True), o))

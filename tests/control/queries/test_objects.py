@@ -11,11 +11,11 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import faces_world
 
 from quorate.control.execution.read_context import ReadContext, copy_context, run_in_thread, utc_text
-from quorate.control.nodes.pause_drain_stop import pause_node, resume_node
+from quorate.control.nodes.pause_drain_stop import clear_quarantine, pause_node, resume_node
 from quorate.control.queries.explain import explain_node_view
 from quorate.control.queries.objects import list_groups, list_resources, show_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.quarantine import threshold
+from quorate.core.membership.quarantine import quarantine, threshold
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import JoinRequest, MemberRecord, NodeFailures
@@ -85,6 +85,17 @@ async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp
             (f"{keys.NODE_FAILURES}3", NodeFailures(last_counted="3.a", failures=failures)),
         )
         assert (show_node(world, "node3").state, explain_node_view(world, "node3").state) == ("in_quarantine",) * 2
+
+
+@pytest.mark.conformance("ND-20")
+async def test_clear_quarantine_ends_the_quarantine_of_a_node_at_once(tmp_path: Path) -> None:
+    async with faces_world(tmp_path) as world:
+        failures = NodeFailures(last_counted="3.a", failures=(world.now_s,) * threshold(world.view))
+        record = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")
+        await world.put((keys.member(3), record), (f"{keys.NODE_FAILURES}3", failures))
+        assert quarantine(world.view, 3, world.now_s) is not None
+        await run(world, lambda v, o: clear_quarantine(v, "node3", o))
+        assert quarantine(world.view, 3, world.now_s) is None
 
 
 async def test_node_shows_since_when_it_is_in_its_state(tmp_path: Path) -> None:

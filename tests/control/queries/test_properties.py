@@ -162,7 +162,9 @@ async def test_every_number_outside_its_range_is_refused(world: NodeInMemory, ki
 
 
 @pytest.mark.conformance("PR-03")
-async def test_highest_priority_of_a_group_is_4999(world: NodeInMemory) -> None:
+async def test_priority_of_a_group_is_between_0_and_4999(world: NodeInMemory) -> None:
+    await change(world, "group", {"Priority": 0})
+    assert await refused(world, "group", {"Priority": -1}) == ["property_range"]
     await change(world, "group", {"Priority": 4999})
     assert await refused(world, "group", {"Priority": 5000}) == ["property_range"]
     assert next(iter(world.view.groups.values())).record.priority == 4999

@@ -92,6 +92,22 @@ async def test_cluster_with_two_voters_cannot_lose_either_of_them(two: NodeInMem
     assert "The cluster does not survive the loss of another voter." in shown.sentences
 
 
+@pytest.mark.conformance("QU-31")
+@pytest.mark.parametrize(
+    ("spec", "number"),
+    [
+        (QuorumSpec(model="light_witness", kind="share", path=PATH), 2),
+        (QuorumSpec(model="node_and_disk_majority", kind="directory", path=PATH), 3),
+        (QuorumSpec(model="disk_only", kind="directory", path=PATH), 3),
+    ],
+)
+async def test_quorum_type_is_2_with_a_share_and_3_with_a_storage(
+    two: NodeInMemory, spec: QuorumSpec, number: int
+) -> None:
+    await two.put((keys.SPEC_QUORUM, spec))
+    assert show_quorum(two).type == number
+
+
 @pytest.mark.conformance("QU-03", "QU-04")
 async def test_two_nodes_with_a_quorum_resource_can_lose_one_of_the_three_votes(two: NodeInMemory) -> None:
     await with_disk(two)
@@ -137,7 +153,7 @@ async def test_would_hold_describes_only_the_first_of_very_many_unknown_names(tw
     assert [problem.code for problem in reported.value.problems] == ["name_unknown"] * 10 + ["more_problems"]
 
 
-@pytest.mark.conformance("QU-11", "RT-21")
+@pytest.mark.conformance("QU-11")
 async def test_new_quorum_model_is_recorded_at_once_and_waits_for_its_storage(
     two: NodeInMemory,
 ) -> None:
@@ -175,7 +191,6 @@ async def test_quorum_view_reports_a_quorum_storage_that_the_nodes_do_not_share(
     assert "the quorum storage is not shared" in show_quorum(two).waiting
 
 
-@pytest.mark.conformance("QU-08")
 async def test_wrong_quorum_settings_are_refused_with_all_errors_at_once(two: NodeInMemory) -> None:
     assert await refused(two, QuorumRequest(model="disk")) == {"input_unknown"}
     assert await refused(two, QuorumRequest(model="node_and_disk_majority")) == {"quorum_storage_missing"}

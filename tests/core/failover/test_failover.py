@@ -80,6 +80,15 @@ def test_failover_from_the_last_preferred_owner_that_is_up_goes_to_the_first() -
     assert cluster.carry_out().to == 1
 
 
+@pytest.mark.conformance("FO-02", "FO-03")
+@pytest.mark.parametrize(("lost", "owner"), [((2,), 3), ((2, 3), 1)])
+def test_group_of_a_lost_node_goes_to_the_next_preferred_owner_that_is_up(lost: tuple[int, ...], owner: int) -> None:
+    cluster = owned(2, nodes=4, preferred_owners=(1, 2, 3))
+    for node in lost:
+        cluster.member(node, up=False)
+    assert cluster.carry_out().owner == owner
+
+
 @pytest.mark.conformance("FO-04")
 def test_group_fails_over_only_to_a_possible_owner_of_all_its_resources() -> None:
     cluster = owned(3, preferred_owners=(1, 2))
@@ -131,6 +140,20 @@ def test_failovers_of_a_group_stop_at_the_threshold_until_the_period_is_over() -
     cluster.fact(states="failed", gives_up=FAILED)
     assert cluster.decide(wall_s=200.0) is None
     assert cluster.decide(wall_s=100.0 + 6 * 3600 + 1) is not None
+
+
+@pytest.mark.conformance("FO-08")
+@pytest.mark.parametrize("threshold", [1, 4], ids=["below the default", "above the default"])
+def test_group_fails_over_as_often_as_its_own_threshold_and_period_allow(threshold: int) -> None:
+    cluster = owned(1, nodes=3, failover_threshold=threshold, failover_period_h=2)
+    for _ in range(threshold):
+        cluster.fact(states="failed", gives_up=FAILED)
+        assert cluster.carry_out(wall_s=100.0).phase == "stop"
+        cluster.fact(states="offline", stopped=True)
+        assert cluster.carry_out(wall_s=100.0).phase == "run"
+    cluster.fact(states="failed", gives_up=FAILED)
+    assert cluster.decide(wall_s=100.0 + 2 * 3600 - 1) is None
+    assert cluster.carry_out(wall_s=100.0 + 2 * 3600 + 1).phase == "stop"
 
 
 @pytest.mark.conformance("FO-09")

@@ -54,6 +54,16 @@ def test_group_waits_for_its_node_after_a_cold_start_and_then_starts_elsewhere()
     assert (made.owner, made.phase) == (1, "run")
 
 
+def test_group_waits_for_its_preferred_owner_as_long_as_the_cluster_is_set_to() -> None:
+    cluster = owned(1, preferred_owners=(3,))
+    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", cluster_group_wait_delay_s=300))
+    formed(cluster, 1000.0, 3)
+    cluster.member(1, incarnation_id="b")
+    cluster.member(3, up=False)
+    assert codes(cluster.decision_result(wall_s=1299.0).waits) == ["waits_for_node"]
+    assert cluster.carry_out(wall_s=1300.0).phase == "run"
+
+
 def test_group_waits_only_seconds_for_a_node_that_runs_but_is_not_admitted() -> None:
     """All machines had lost power, and a firewall dropped heartbeats. The groups were offline for two minutes."""
     cluster = owned(3)
@@ -282,6 +292,8 @@ def test_group_waits_for_its_failback_window() -> None:
     waits = cluster.decision_result(hour=15, next_hour_s=1500.0)
     assert (waits.decisions, codes(waits.waits), waits.next_check_s) == ((), ["failback_window"], 1500.0)
     assert cluster.decision_result(hour=22).decisions[0].assignment.to == 1
+    cluster.member(1, up=False)
+    assert cluster.decision_result(hour=22).decisions == (), "the preferred owner was lost meanwhile"
 
 
 def test_group_fails_back_only_to_a_node_that_has_been_up_long_enough() -> None:

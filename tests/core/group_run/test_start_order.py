@@ -45,7 +45,7 @@ def test_group_waits_a_limited_time_for_the_start_of_a_group_of_higher_priority(
     assert waits(cluster) is None
 
 
-@pytest.mark.conformance("PR-06", "PR-09", "PR-10")
+@pytest.mark.conformance("PR-06", "PR-09")
 def test_group_waits_for_the_group_set_it_depends_on_and_for_its_startup_delay() -> None:
     cluster = Cluster(2)
     for name in ("a", "b"):
@@ -62,6 +62,29 @@ def test_group_waits_for_the_group_set_it_depends_on_and_for_its_startup_delay()
     cluster.fact("b", states="offline")
     assert waits(cluster, wall_s=1599.0) is not None
     assert waits(cluster, wall_s=1600.0) is None  # GroupDependencyTimeout
+
+
+@pytest.mark.conformance("PR-06")
+@pytest.mark.parametrize(("setting", "count", "ready"), [(2, 1, True), (2, 2, False), (1, 2, True)])
+def test_setting_and_count_of_a_group_set_decide_if_its_dependents_start(setting: int, count: int, ready: bool) -> None:
+    """One group of the set is online. The other one has an owner, which is enough for setting 1."""
+    cluster = Cluster(2)
+    for name in ("a", "b"):
+        to_start(name, cluster)
+    both = GroupSetSpec(id="s", name="s", groups=("a", "b"), startup_delay_s=0)
+    cluster.put(keys.SPEC_SET + "s", replace(both, startup_setting=setting, startup_count=count))
+    to_start("g", cluster, depends_on=(("s",),))
+    cluster.fact("a")
+    assert (waits(cluster) is None) is ready
+
+
+@pytest.mark.conformance("PR-09")
+def test_group_starts_without_its_provider_after_the_timeout_that_is_set() -> None:
+    cluster = Cluster(2)
+    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", group_dependency_timeout_s=45))
+    to_start("a", cluster)
+    to_start("g", cluster, depends_on=(("a",),))
+    assert [code(waits(cluster, wall_s=wall_s)) for wall_s in (1044.0, 1045.0)] == ["waits_for_provider", ""]
 
 
 @pytest.mark.conformance("PR-07")

@@ -74,6 +74,16 @@ def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duratio
     assert (reason.code, reason.detail) == ("node_quarantined", "3")
 
 
+@pytest.mark.conformance("ND-19")
+def test_quarantine_follows_the_threshold_and_the_duration_that_are_set() -> None:
+    cluster = made(threshold=5, duration_s=60)
+    fail(cluster, 3, 1.0, 2.0, 3.0, 4.0)
+    assert barred(cluster.view, 4.0) == set()
+    fail(cluster, 3, 5.0)
+    cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
+    assert [barred(cluster.view, wall_s) for wall_s in (5.0, 64.0, 65.0)] == [{3}, {3}, set()]
+
+
 def test_node_is_not_quarantined_if_its_failures_are_further_apart() -> None:
     cluster = made()
     fail(cluster, 3, 0.0, 1800.0, 3600.0, 5400.0, 7200.0)
@@ -117,7 +127,6 @@ def test_quarantine_threshold_0_disables_the_quarantine() -> None:
     assert quarantine(cluster.view, 3, 10.0) is None
 
 
-@pytest.mark.conformance("ND-20")
 def test_quarantine_ends_at_once_when_the_failures_are_cleared() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)

@@ -39,7 +39,7 @@ def words(found: NetworkStatus) -> str:
     return " ".join([found.state, *(interface.state for interface in found.interfaces)])
 
 
-@pytest.mark.conformance("NW-08", "NW-09")
+@pytest.mark.conformance("NW-08", "NW-09", "MB-03")
 @pytest.mark.parametrize(
     ("rows", "options", "expected"),
     [

@@ -73,7 +73,7 @@ def test_group_with_enforced_anti_affinity_does_not_run_beside_the_other_group(b
     assert (order(placement), [reason.code for reason in placement.against]) == ([], ["anti_affinity"])
 
 
-@pytest.mark.conformance("GR-08", "MV-04")
+@pytest.mark.conformance("GR-08")
 def test_offline_group_is_placed_without_regard_to_affinity_and_capacity() -> None:
     cluster = Cluster(1)
     hosted(cluster, "other", 1, anti_affinity_class_names=("twins",))

@@ -236,11 +236,14 @@ def test_vote_of_the_quorum_resource_stays_while_the_majority_needs_it() -> None
     assert store.voters == {0, 1, 2}
 
 
+@pytest.mark.conformance("QU-05")
 def test_nodes_have_no_votes_in_model_disk_only_and_get_them_back_afterwards() -> None:
     store = two_nodes_and_disk()
     store.change(model="disk_only")
     store.settle()
     assert store.voters == {0}
+    assert has_majority(store.voters, {0, 1}), "one node with the disk"
+    assert not has_majority(store.voters, {1, 2}), "all nodes without the disk"
     store.change(model="node_and_disk_majority")
     store.nodes_join()
     store.settle()

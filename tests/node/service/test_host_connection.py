@@ -123,6 +123,7 @@ def test_resource_with_a_separate_monitor_shares_its_host_with_no_other() -> Non
     assert host_of(replace(OTHER, separate_monitor=True)) == "own-77aa00bb"
 
 
+@pytest.mark.conformance("RM-05")
 def test_open_message_contains_the_specification_the_group_and_dependencies() -> None:
     spec = ResourceSpec(
         id="i", name="n", type="t", group="g", properties={"a": 1}, looks_alive_poll_interval_ms=1,

@@ -99,13 +99,28 @@ def asked(membership: Membership, view: AuthorityView, now: float) -> set[purpos
     return {request.purpose for request in step.requests if isinstance(request, CommitRequest)}
 
 
-def test_node_can_ask_for_admission_but_not_form_a_cluster_before_links_are_up() -> None:
+def after_a_clean_stop() -> tuple[AuthorityView, Membership]:
+    """Return what the only node of a cluster knows when it starts again."""
     view = AuthorityView(frozenset({1}))
     view.note(keys.COORDINATOR, encode(CoordinatorRecord(node=1, epoch=1)), 2)
     down = MemberRecord(node=1, state="down", incarnation="1.a", proof="released")
     view.note(keys.member(1), encode(down), 3)
     view.position = Position(1, 3)
-    membership = Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
+    return view, Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
+
+
+@pytest.mark.conformance("QU-25")
+@pytest.mark.parametrize("prevented", [True, False])
+def test_node_that_prevents_quorum_asks_for_admission_but_never_forms_a_cluster(prevented: bool) -> None:
+    view, membership = after_a_clean_stop()
+    membership.may_form = not prevented
+    requests = {purpose for now in range(1, 60) for purpose in asked(membership, view, float(now))}
+    assert purposes.Join() in requests
+    assert (purposes.Form() in requests) is not prevented
+
+
+def test_node_can_ask_for_admission_but_not_form_a_cluster_before_links_are_up() -> None:
+    view, membership = after_a_clean_stop()
     membership.links_up = False
     for now in (0.1, 1.0, 5.0):
         assert asked(membership, view, now) == {purposes.Join()}

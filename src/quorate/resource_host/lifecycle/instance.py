@@ -378,6 +378,8 @@ class Instance:
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
                 self._calls.log_traceback(name)
                 problem = phases.ResourceStatus(failed, readable(f"{name} raised {cause!r}"), FailureKind.GENERAL)
+        if problem is not None:
+            self.log(f"{name} failed: {problem.detail}", level="warning")
         self.handle_event(phases.CallReturned(which, problem))
 
     async def _come_online(self) -> None:
@@ -476,6 +478,8 @@ class Instance:
                 alive = answer is True
                 if not isinstance(answer, bool):
                     detail = readable(f"{poll.value} returned {answer!r}, and not True or False")
+        if not alive and poll is not phases.Poll.LOOKS_ALIVE:
+            self.log(f"{poll.value} failed: {detail}", level="warning")
         self.handle_event(phases.CheckReturned(poll, alive, detail))
 
     async def _prepare(self) -> None:
