@@ -186,7 +186,7 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
     quorate_output(lab, 1, "group", "destroy", "bad", "--yes")
 
 
-@pytest.mark.conformance("SP-04", "SP-06", "AP-08")
+@pytest.mark.conformance("SP-04", "SP-06")
 def test_resource_in_maintenance_stays_online_although_its_program_ends(lab: Lab) -> None:
     def flags() -> dict[str, str]:
         shown = json.loads(quorate_output(lab, 2, "resource", "show", "sleeper", "--json"))

@@ -167,7 +167,7 @@ def test_damaged_database_member_is_reported_not_counted_and_can_be_rebuilt(lab:
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("DB-01", "DB-02", "DB-03", "DB-06", "QU-01", "AP-01")
+@pytest.mark.conformance("DB-02", "DB-03", "DB-06", "QU-01", "AP-01")
 def test_acknowledged_changes_reach_every_node_and_need_a_majority(
     lab: Lab,
 ) -> None:

@@ -194,7 +194,6 @@ def test_an_address_that_no_interface_can_have_is_refused(address: str) -> None:
     assert [problem.code for problem in found] == ["property_form"]
 
 
-@pytest.mark.conformance("RT-15")
 @pytest.mark.parametrize("folder", ["srv/web", "./web", "~/web", "$HOME/web", "%HOME%"])
 def test_a_working_folder_that_is_relative_or_a_variable_is_refused(folder: str) -> None:
     found = check_properties(

@@ -21,7 +21,7 @@ SEEDS = range(7, 48, 8)
 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("story", STORAGE_STORIES, ids=lambda story: story.name)
-@pytest.mark.conformance("QU-03", "QU-04", "QU-06", "QU-07", "QU-29", "CF-07", "CF-08")
+@pytest.mark.conformance("QU-03", "QU-04", "QU-06", "QU-29", "CF-07", "CF-08")
 def test_every_guarantee_holds_in_each_story_with_a_quorum_storage(story: StorageStory) -> None:
     assert story.run().problem == ""
 

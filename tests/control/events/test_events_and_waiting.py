@@ -174,7 +174,6 @@ async def test_all_subscribers_get_the_events_in_the_same_order() -> None:
     assert seen[0] == seen[1] == seen[2]
 
 
-@pytest.mark.conformance("EV-07")
 async def test_subscription_ends_when_the_event_stream_closes() -> None:
     bus = EventBus("run")
     reader = asyncio.create_task(collect(bus, None, 1))

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from in_memory.commands_run import Command, make_group, make_resource, problems_of, run
+from in_memory.commands_run import Command, make_group, make_resource, problems_of, properties_of, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.cluster import networks
@@ -19,7 +19,6 @@ from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import properties as node_properties
 from quorate.control.queries.objects import show_group, show_resource
-from quorate.control.queries.properties import list_properties
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -132,7 +131,7 @@ async def test_online_request_for_a_resource_includes_its_providers_and_no_other
 @pytest.mark.conformance("FO-19")
 async def test_default_owner_and_time_of_the_last_move_are_shown_after_a_failover(world: NodeInMemory) -> None:
     await world.assign("web", 2, number=2, cause="node_lost", at_s=1_800_000_060.0)
-    shown = {one.alias: one.value for one in list_properties(world, "group", "web").objects[0].properties}
+    shown = {one.alias: one.value for one in properties_of(world, "group", "web").objects[0].properties}
     assert shown["DefaultOwner"] == 2
     assert show_group(world, "web").since.startswith("2027-01-15T08:01:00")
 

@@ -78,7 +78,6 @@ async def test_maintenance_of_an_unknown_group_or_node_is_refused(world: NodeInM
     assert await refused(world, maintain("node", "nothing"), "x") == {"name_unknown"}
 
 
-@pytest.mark.conformance("MV-08")
 async def test_move_to_a_paused_node_can_be_queued_and_cancelled(world: NodeInMemory) -> None:
     assert await refused(world, cancel) == {"nothing_to_cancel"}
     await world.put(("intent/node/2", _paused()))

@@ -69,7 +69,6 @@ def warned(world: NodeInMemory) -> list[str]:
     return [problem.what for problem in cluster_status(world).problems if problem.code == "in_maintenance"]
 
 
-@pytest.mark.conformance("SP-05")
 async def test_maintenance_requires_an_online_resource_of_a_type_that_supports_it(world: NodeInMemory) -> None:
     assert await refused(world, maintain(world, "nothing"), "x") == ["name_unknown"]
     wrong = ["maintenance_duration", "maintenance_without_reason"]

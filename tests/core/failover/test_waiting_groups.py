@@ -43,7 +43,6 @@ def formed(cluster: Cluster, at_s: float, *expected_nodes: int) -> None:
     cluster.put(keys.FORMED, FormingRecord(epoch=1, at_s=at_s, expected_nodes=expected_nodes))
 
 
-@pytest.mark.conformance("PR-04")
 def test_group_waits_for_its_node_after_a_cold_start_and_then_starts_elsewhere() -> None:
     cluster = owned(3)
     formed(cluster, 1000.0, 3)
@@ -193,7 +192,6 @@ def test_groups_do_not_wait_for_a_node_that_was_stopped_before_the_power_failed(
 # ------------------------------------------------------------------------------------------- lack of capacity
 
 
-@pytest.mark.conformance("FO-14")
 def test_group_with_enforced_anti_affinity_waits_until_the_other_group_is_offline() -> None:
     cluster = owned(2, 2, anti_affinity_class_names=("twins",), anti_affinity_enforced=True)
     cluster.group("other", anti_affinity_class_names=("twins",))
@@ -371,7 +369,6 @@ def test_failure_after_a_completed_move_is_a_failover_and_not_a_return() -> None
     assert cluster.carry_out().cause == "resource_failed"
 
 
-@pytest.mark.conformance("MV-08")
 def test_queued_move_waits_until_the_target_can_take_the_group() -> None:
     cluster = owned(1)
     cluster.node(2, paused=True)
