@@ -11,7 +11,8 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import faces_world
 
 from quorate.control.execution.read_context import ReadContext, copy_context, run_in_thread, utc_text
-from quorate.control.nodes.pause_drain_stop import clear_quarantine, pause_node, resume_node
+from quorate.control.nodes.pause_drain_stop import pause_node, resume_node
+from quorate.control.nodes.quarantine import clear_quarantine
 from quorate.control.queries.explain import explain_node_view
 from quorate.control.queries.objects import list_groups, list_resources, show_node
 from quorate.control.queries.status import cluster_status
