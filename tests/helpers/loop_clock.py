@@ -21,7 +21,7 @@ import pytest
 CHECK_INTERVAL_S: Final = 0.05
 SLOWEST: Final = 0.05
 """The clock never runs slower than this part of real time, so that every limit ends."""
-MOST_OWED_S: Final = 1.0
+MOST_CARRIED_S: Final = 1.0
 
 
 def _read(path: str) -> list[bytes]:
@@ -52,7 +52,7 @@ class _Clock:
     def _start(self) -> None:
         self._runs, self._waits_s, self._checked_s = True, _processor_waits_s(), time.monotonic()
         self._ahead_s = self._shown_s - self._checked_s
-        self._owed_s = 0.0
+        self._carried_s = 0.0
         """The kernel reports a wait when it ends, so a wait can be longer than the time since the last check."""
 
     def now_s(self) -> float:
@@ -61,9 +61,9 @@ class _Clock:
         real_s = time.monotonic()
         if (passed_s := real_s - self._checked_s) >= CHECK_INTERVAL_S:
             former, self._waits_s, self._checked_s = self._waits_s, _processor_waits_s(), real_s
-            self._owed_s += max([0.0, *(wait_s - former.get(one, 0.0) for one, wait_s in self._waits_s.items())])
-            lost_s = min(self._owed_s, passed_s * (1 - SLOWEST))
-            self._owed_s = min(self._owed_s - lost_s, MOST_OWED_S)
+            self._carried_s += max([0.0, *(wait_s - former.get(one, 0.0) for one, wait_s in self._waits_s.items())])
+            lost_s = min(self._carried_s, passed_s * (1 - SLOWEST))
+            self._carried_s = min(self._carried_s - lost_s, MOST_CARRIED_S)
             self._ahead_s -= lost_s
         self._shown_s = max(self._shown_s, real_s + self._ahead_s)
         return self._shown_s
