@@ -19,6 +19,7 @@ class HandlerStage(Stage):
 
     def __init__(self) -> None:
         self.now = 0.0
+        self.step = 0
         self.resource = phases.HostedResource(phases.Intervals(5.0, 60.0, 180.0))
 
     def timeouts(self, pending: str, looks: str, alive: str) -> Iterable[str]:
@@ -54,7 +55,11 @@ class HandlerStage(Stage):
         return self.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
 
     def progress(self) -> Iterable[str]:
-        return self.handle_event(phases.Progress("still at it"))
+        self.step += 1
+        return self.repeats()
+
+    def repeats(self) -> Iterable[str]:
+        return self.handle_event(phases.Progress("still at it", self.step))
 
     def returns(self, call: str) -> Iterable[str]:
         return self.handle_event(phases.CallReturned(phases.Call(call)))
@@ -101,6 +106,7 @@ class HandlerStage(Stage):
         Verb("it is to come online", online),
         Verb("it is to go offline", offline),
         Verb("it reports progress", progress),
+        Verb("it repeats its report", repeats),
         Verb("it reports progress every {every} {unit} for {amount} {for_unit}", progress_every),
         Verb("it reports a {kind} failure", reports),
         Verb("it says that it may have failed", suspects),

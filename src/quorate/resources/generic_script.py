@@ -17,7 +17,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import ENVIRONMENT, ms_property
@@ -158,7 +158,7 @@ class GenericScript(SandboxedService):
             user=settings.user,
         )
         doing = f"calling {settings.script} {action}"
-        self.context.report_progress(doing)
+        report_waiting(self.context, doing)
         end = await wait_with_progress(self.context, doing, self._sandbox.call(program, limit_ms=limit_ms))
         if action != "status":
             for line in end.output.splitlines():

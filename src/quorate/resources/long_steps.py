@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import Coroutine
 from typing import Any, Final, TypeVar
 
@@ -13,6 +14,12 @@ PROGRESS_INTERVAL_S: Final = 5.0
 """The time between two progress reports, in seconds. This time is far below any sensible pending timeout."""
 
 T = TypeVar("T")
+_STEPS: Final = itertools.count(1)
+
+
+def report_waiting(context: Context, detail: str) -> None:
+    """Report progress that counts even if `detail` is the same as before. The caller must limit its wait itself."""
+    context.report_progress(detail, next(_STEPS))
 
 
 async def within(limit_s: float, step: Coroutine[Any, Any, T]) -> T:
@@ -26,7 +33,7 @@ async def wait_with_progress(context: Context, detail: str, step: Coroutine[Any,
     task = start_task(step, "long step", raises=Exception)
     try:
         while not (await asyncio.wait({task}, timeout=PROGRESS_INTERVAL_S))[0]:
-            context.report_progress(detail)
+            report_waiting(context, detail)
         return task.result()
     finally:
         task.cancel()

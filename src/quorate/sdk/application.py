@@ -46,7 +46,7 @@ class Cluster:
         self._ask("PUT", "ready", text.encode())
 
     def progress(self, text: str) -> None:
-        """Report progress, so that a long start or stop does not count as a failure."""
+        """Report progress, so that a long start or stop does not count as a failure. The text must be a new one."""
         self._ask("PUT", "progress", text.encode())
 
     def failed(self, reason: str) -> None:

@@ -430,7 +430,8 @@ class RecordingContext:
         """Return at once, because no program in memory asks for a notice."""
         del limit_ms
 
-    def report_progress(self, detail: str = "") -> None:
+    def report_progress(self, detail: str = "", step: int = 0) -> None:
+        del step
         self.progress.append(detail)
 
     def report_failure(self, kind: Failure, detail: str) -> None:

@@ -191,8 +191,12 @@ class Context(Protocol):
         """Write one line to the cluster log. The line is cut after 500 characters."""
         ...
 
-    def report_progress(self, detail: str = "") -> None:
-        """Report progress of a long call. Each report restarts the pending timeout and the deadlock timeout."""
+    def report_progress(self, detail: str = "", step: int = 0) -> None:
+        """Report progress of a long call. The report restarts the pending timeout and the deadlock timeout.
+
+        A report with the same `detail` and `step` as the last one does not count. So a call that hangs in a loop is
+        ended. `step` is any number that changes while the work goes on, such as the bytes that were copied.
+        """
         ...
 
     def report_failure(self, kind: Failure, detail: str) -> None:

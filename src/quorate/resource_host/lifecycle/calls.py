@@ -25,6 +25,7 @@ class RunningCall(LocalValue):
     since_s: float
     limit_s: float
     ends_by_s: float | None
+    last_report: tuple[str, int] | None = None
 
 
 class CallTable:
@@ -57,12 +58,12 @@ class CallTable:
             if call.resource_id == resource_id and call.ends_by_s is None:
                 self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
 
-    def renew(self, resource_id: str) -> None:
-        """Begin the time limits of the calls of a resource again, because its type has reported progress."""
+    def renew(self, resource_id: str, report: tuple[str, int]) -> None:
+        """Begin the time limits of the calls of a resource again, unless its report of progress repeats the last."""
         now_s = boot_time_s()
         for number, call in list(self._calls.items()):
-            if call.resource_id == resource_id and call.ends_by_s is not None:
-                self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
+            if call.resource_id == resource_id and call.ends_by_s is not None and report != call.last_report:
+                self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s, last_report=report)
 
     def overdue(self, now_s: float) -> RunningCall | None:
         """Return a call that has exceeded its time limit, or None."""

@@ -205,10 +205,11 @@ class InstanceContext(Context):
         await self._instance.reports.wait_until_finished(limit_ms / 1000)
 
     @override
-    def report_progress(self, detail: str = "") -> None:
-        self._resource_host.calls.renew(self._instance.resource_id)
+    def report_progress(self, detail: str = "", step: int = 0) -> None:
+        detail = readable(detail)
+        self._resource_host.calls.renew(self._instance.resource_id, (detail, step))
         if self._progress_reports.take():
-            self._instance.handle_event(phases.Progress(readable(detail)))
+            self._instance.handle_event(phases.Progress(detail, step))
 
     @override
     def report_failure(self, kind: Failure, detail: str) -> None:

@@ -54,6 +54,8 @@ class HostedResource(LocalValue):
     since_s: float = 0.0
     checkpoint: int = 0
     silent_since_s: float = 0.0
+    last_report: tuple[str, int] | None = None
+    """The text and the step of the last report of progress in this state."""
     polling: Poll | None = None
     next_looks_alive_s: float = 0.0
     next_is_alive_s: float = 0.0
@@ -125,9 +127,13 @@ class StopFailed(LocalValue):
 
 
 class Progress(LocalValue):
-    """The resource type has reported progress while the resource is starting or stopping."""
+    """The resource type has reported progress while the resource is starting or stopping.
+
+    A report that equals the last one is no progress.
+    """
 
     detail: str
+    step: int = 0
 
 
 class FailureReported(LocalValue):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import Awaitable, Callable
 from typing import Final
 
@@ -12,15 +13,15 @@ from quorate.sdk.resource_type import MissingForNow
 PAUSE_S: Final = 0.2
 
 
-async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable[[str], None]) -> None:
+async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
     """Call `start` until it no longer raises MissingForNow. After SHORT_FAULT_MS, pass this error on."""
     clock = asyncio.get_running_loop()
     end_s = clock.time() + SHORT_FAULT_MS / 1000
-    while True:
+    for attempt in itertools.count():
         try:
             return await start()
         except MissingForNow as problem:
             if clock.time() >= end_s:
                 raise
-            report(f"waiting: {problem}")
+            report(f"waiting: {problem}", attempt)
         await asyncio.sleep(min(PAUSE_S, end_s - clock.time()))

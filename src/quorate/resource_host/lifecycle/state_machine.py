@@ -97,11 +97,11 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
             if resource.phase is not Phase.TERMINATING or resource.shown.state is ReportedState.UNABLE_TO_STOP:
                 return resource, ()
             return _with_status(resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, detail), now_s), (Show(),)
-        case Progress(detail):
-            if resource.phase not in (Phase.STARTING, Phase.STOPPING):
+        case Progress(detail, number):
+            if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
                 return resource, ()
-            shown = replace(resource.shown, detail=detail)
-            return replace(resource, checkpoint=resource.checkpoint + 1, silent_since_s=now_s, shown=shown), (Show(),)
+            resource = replace(resource, last_report=(detail, number), shown=replace(resource.shown, detail=detail))
+            return replace(resource, checkpoint=resource.checkpoint + 1, silent_since_s=now_s), (Show(),)
         case FailureReported(kind, detail):
             return _failure_reported(resource, kind, detail, now_s)
         case Suspected():
@@ -125,7 +125,7 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
 
 
 def _with_status(resource: HostedResource, shown: ResourceStatus, now_s: float) -> HostedResource:
-    return replace(resource, shown=shown, since_s=now_s, checkpoint=0, silent_since_s=now_s)
+    return replace(resource, shown=shown, since_s=now_s, checkpoint=0, silent_since_s=now_s, last_report=None)
 
 
 def _start_if_wanted(resource: HostedResource, now_s: float) -> Step:

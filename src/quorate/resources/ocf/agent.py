@@ -30,7 +30,7 @@ from quorate.model.resources.agents import TYPE_PREFIX, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.secret_rule import is_secret_name
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
 from quorate.resources.ocf.metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path
 from quorate.resources.sandboxed_service import SandboxedService
@@ -230,7 +230,7 @@ class OcfAgent(SandboxedService):
     async def _call(self, action: str, depth: int = 0, *, is_probe: bool = False) -> CallEnd:
         self._probed, doing = None, f"calling {self.manifest.name} {action}"
         if action != "monitor":
-            self.context.report_progress(doing)
+            report_waiting(self.context, doing)
         environment = await self._environment(action, depth, is_probe=is_probe)
         words = (str(agent_path(self.provider, self.agent)), action)
         limit_ms = self._limit_ms(action, self.context.properties)

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from quorate.model.base import replace
+from quorate.resources.long_steps import report_waiting
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.configuration import NAME_PREFIX, acknowledged_by, standby_name
 from quorate.resources.postgresql.former_password import FormerPassword
@@ -65,7 +66,7 @@ class Members:
         nodes, now = ", ".join(self._names), asyncio.get_running_loop().time
         began_s = connected_s = now()
         while copies:
-            self._context.report_progress(f"waiting until {copies} of the nodes {nodes} follow")
+            report_waiting(self._context, f"waiting until {copies} of the nodes {nodes} follow")
             ((count,),) = await self._server.query(*statements.wait_for_members(names, copies, end))
             if int(count) >= copies:
                 return
