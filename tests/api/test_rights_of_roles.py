@@ -52,6 +52,9 @@ class TypesInMemory:
         self.loaded.add(type_name)
         return "it has no manifest"
 
+    def read_code(self, type_name: str, code: str) -> str:
+        return self.why_unusable(type_name)
+
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> None:
         self.why_unusable(type_name)
 

@@ -8,8 +8,10 @@ from quorate.control.queries.resource_types import version_problems
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.resource import explain_resource
+from quorate.core.missing_types import missing_type
 from quorate.core.placement.choose import place
 from quorate.model import keys
+from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import TypesFact
 
 
@@ -48,3 +50,15 @@ def test_different_versions_of_a_type_are_shown_but_do_not_prevent_a_move() -> N
     assert "old on n1; new on n2, n3" in " ".join(explained.why_so)
     cluster.member(1, up=False)
     assert version_problems(cluster.view) == [], "the report of a node that is down may be old"
+
+
+def test_node_owns_no_group_of_a_registered_type_until_it_has_a_version() -> None:
+    cluster = Cluster(3)
+    cluster.group("g")
+    cluster.resource("r", "g", type="own")
+    cluster.put(keys.SPEC_TYPE + "own", RegisteredType(name="own", code=""))
+    cluster.put(keys.fact(1, "types"), TypesFact(versions={"own": "older"}, received={"own": "older"}))
+    cluster.put(keys.fact(2, "types"), TypesFact(versions={"own": "of its own file"}))
+    found = place(cluster.view, cluster.view.groups["g"].record, "place").against
+    assert [(reason.node, reason.code) for reason in found] == [(3, "type_awaited")]
+    assert missing_type(cluster.view, 3, ["own"]) is None, "a new database must still wait for the data of this node"

@@ -37,6 +37,7 @@ from quorate.control.cluster import (
     fault_domains,
     fence_devices,
     networks,
+    registered_types,
     replace_keys,
     sessions,
     users,
@@ -309,6 +310,12 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/resources", answer_part(objects.list_resources), *PART_PARAMETERS),
     _read_route("/v1/resource-types", group_handlers.list_types, "text"),
     _read_route("/v1/resource-types/{name}", group_handlers.show_type),
+    _administrator_route("PUT", "/v1/resource-types/{name}", group_handlers.register_type),
+    _administrator_route(
+        "DELETE",
+        "/v1/resource-types/{name}",
+        change_by(registered_types.unregister_type, lambda _, done: registered_types.nodes_know_type(done.id)),
+    ),
     # An administrator can start any program on every node, and so learns nothing new from these questions.
     Route("POST", "/v1/can-run", Role.ADMINISTRATOR, can_run_handlers.can_run),
     Route(

@@ -212,6 +212,14 @@ class AsyncCluster:
         """Let a drained node take groups again. `group_online` describes `reason` and `preview`."""
         return await self.change("POST", "nodes", name, "resume", reason=reason, preview=preview)
 
+    async def register_type(self, name: str, code: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+        """Register a resource type for all nodes, or replace its code. Wait for the change before you use the type."""
+        return await self.change("PUT", "resource-types", name, body={"code": code}, reason=reason, preview=preview)
+
+    async def unregister_type(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+        """Remove a registered resource type that no resource uses. `group_online` describes the parameters."""
+        return await self.change("DELETE", "resource-types", name, reason=reason, preview=preview)
+
     # ---------------------------------------------------------------- every other route
 
     async def fetch(

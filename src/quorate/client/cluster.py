@@ -142,6 +142,8 @@ class Cluster:
     move_group = _changing(AsyncCluster.move_group)
     drain_node = _changing(AsyncCluster.drain_node)
     resume_node = _changing(AsyncCluster.resume_node)
+    register_type = _changing(AsyncCluster.register_type)
+    unregister_type = _changing(AsyncCluster.unregister_type)
     fetch = _blocking(AsyncCluster.fetch)
     change = _changing(AsyncCluster.change)
     ask = _blocking(AsyncCluster.ask)

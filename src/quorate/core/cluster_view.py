@@ -29,6 +29,7 @@ from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, Forced
 from quorate.model.quorum.store_member import MemberFact
 from quorate.model.quorum.witness_host import EnrolledWitness
 from quorate.model.records import Change, KeyValue, Position
+from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.replication import ReplicaFact, ReplicationRecord
 from quorate.model.resources.type_reports import TypesFact
 from quorate.model.resources.units import UnitsFact
@@ -64,6 +65,7 @@ class ClusterView:
         """What each node reports about the systemd units of resources."""
         self.types: dict[int, Known[TypesFact]] = {}
         """The resource types that each node cannot use."""
+        self.registered_types: dict[str, Known[RegisteredType]] = {}
         self.incidents: dict[str, Known[Incident]] = {}
         self.planned_moves: dict[int, Known[PlannedMoves]] = {}
         """What became of the moves that people asked for, by the revision of their request."""
@@ -305,6 +307,9 @@ class ClusterView:
             put(self.sign_in_links, key.removeprefix(keys.SIGN_IN_LINK), SignInLink)
         elif key.startswith(keys.WITNESS):
             put(self.witnesses, key.removeprefix(keys.WITNESS), EnrolledWitness)
+        elif key.startswith(keys.SPEC_TYPE):
+            put(self.registered_types, key.removeprefix(keys.SPEC_TYPE), RegisteredType)
+            self.touched_all = True
         elif key.startswith(keys.SPEC_ALERT):
             put(self.alert_receivers, key.removeprefix(keys.SPEC_ALERT), AlertReceiver)
         elif key.startswith(keys.ALERT):

@@ -8,23 +8,41 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
+from quorate.model.resources.type_reports import TypesFact
 from quorate.model.resources.workload import Reason, ResourceSpec
 
 
 def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
-    """Return the types of these resources that at least one node cannot use. Usually, these are none."""
-    missing = {name for known in view.types.values() for name in known.record.unusable}
+    """Return the types of these resources that at least one node may be unable to use. Usually, these are none."""
+    missing = {name for known in view.types.values() for name in known.record.unusable} | view.registered_types.keys()
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
 
 
 def missing_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
     """Return a reason with the first type that the node cannot use. Return None if the node can use all."""
-    known = view.types.get(node)
-    unusable = known.record.unusable if known is not None else {}
+    unusable = type_report(view, node).unusable
     return next(
         (Reason(code="type_missing", node=node, subject=one, detail=unusable[one]) for one in types if one in unusable),
         None,
     )
+
+
+def awaited_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
+    """Return a reason with the first registered type of which the node has reported no version yet, or None.
+
+    This lasts only a moment after the node has joined or come back, so the node can still have data of the type.
+    """
+    report = type_report(view, node)
+    for name in types:
+        if name in view.registered_types and name not in report.received and name not in report.versions:
+            return Reason(code="type_awaited", node=node, subject=name)
+    return None
+
+
+def type_report(view: ClusterView, node: int) -> TypesFact:
+    """Return what a node has last reported about resource types."""
+    known = view.types.get(node)
+    return known.record if known is not None else TypesFact()
 
 
 def has_type_somewhere(view: ClusterView, name: str) -> bool:

@@ -119,6 +119,9 @@ def page_of(value: Value) -> Page:
             return Page((Section(facts=facts, sentences=(expires,)),))
         case TypeList():
             table = Table(("type",), tuple((name,) for name in value.types))
+            if value.registered:
+                versions = tuple((name, value.registered.get(name, "-")) for name in value.types)
+                table = Table(("type", "registered version"), versions)
             return Page((Section(table=table), *_problems(value.problems)))
         case TypeCheckResult():
             return _type_checks(value)
@@ -245,7 +248,7 @@ def _resource_type(shown: TypeView) -> Page:
         ("type", shown.name),
         ("description", shown.description),
         ("required proof", shown.required_proof),
-        *((("version", shown.version),) if shown.version else ()),
+        *((("registered version" if shown.is_registered else "version", shown.version),) if shown.version else ()),
     )
     properties = Section(table=Table(("property", "default", "unit", "meaning"), rows))
     return Page((Section(facts=facts), properties, *_problems(shown.problems)))

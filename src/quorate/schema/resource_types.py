@@ -8,11 +8,20 @@ from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import PropertyValue
 
 
+class TypeCode(Value, frozen=True, kw_only=True):
+    """The code with which a resource type is registered."""
+
+    code: str
+    """The text of a Python file with one resource type. It runs as root on every node."""
+
+
 class TypeList(Value, frozen=True, kw_only=True):
     """The names of resource types that are installed on the node that answers."""
 
     types: tuple[str, ...]
     problems: tuple[Problem, ...] = ()
+    registered: dict[str, str] = {}
+    """The version of each of these types that is registered for all nodes."""
 
 
 class TypePropertyView(Value, frozen=True, kw_only=True):
@@ -39,6 +48,7 @@ class TypeView(Value, frozen=True, kw_only=True):
     properties: tuple[TypePropertyView, ...]
     version: str = ""
     """The version of the code, if the type is not a part of Quorate."""
+    is_registered: bool = False
     problems: tuple[Problem, ...] = ()
 
 

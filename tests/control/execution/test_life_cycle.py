@@ -319,6 +319,9 @@ class _Single:
     def why_unusable(self, type_name: str) -> str:
         return "" if self.find(type_name) is not None else "missing"
 
+    def read_code(self, type_name: str, code: str) -> str:
+        return self.why_unusable(type_name)
+
     def objection(self, type_name: str, name: str, values: object) -> None: ...
 
     def search(self, text: str) -> tuple[str, ...]:

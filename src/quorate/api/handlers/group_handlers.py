@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from quorate.api.call import Call, NoInput, always_met, one_change
 from quorate.api.handlers.can_run_handlers import objections_of_nodes
+from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, start_change
@@ -27,7 +28,7 @@ from quorate.schema.can_run import question_about
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
 from quorate.schema.properties import SetPropertiesRequest
-from quorate.schema.resource_types import TypeList, TypeView
+from quorate.schema.resource_types import TypeCode, TypeList, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
 
 DESTROY_WAIT_S = 15.0
@@ -190,3 +191,20 @@ async def list_types(call: Call[NoInput]) -> TypeList:
 async def show_type(call: Call[NoInput]) -> TypeView:
     """Show the properties of a resource type of this node."""
     return await in_thread(resource_types.show_type, call.context.view, call.context.types, call.name)
+
+
+async def register_type(call: Call[TypeCode]) -> ChangeResponse:
+    """Register a resource type for all nodes, or replace its code. The code runs as root on every node."""
+    name, types = call.name, call.context.types
+
+    def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+        return registered_types.register_type(view, name, call.body, change_context)
+
+    if call.made is None and not call.is_preview:
+        # A thread runs the code again, because a module that it needs may have been installed since the last attempt.
+        change_context = replace(call.change_context(), preview=True)
+        if command(call.context.view, change_context).writes:
+            call.context.note("info", "code of a resource type runs", author=call.author, object=name)
+            await in_thread(types.read_code, name, call.body.code)
+    answer = await call.run_change(command, lambda _, done: registered_types.nodes_know_type(done.id))
+    return replace(answer, warnings=(*answer.warnings, *resource_types.unusable_problems(call.context.view, name)))

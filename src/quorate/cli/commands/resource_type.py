@@ -1,4 +1,4 @@
-"""The commands `quorate type`: show the resource types of a node, and check a type that somebody writes."""
+"""The commands `quorate type`: show the resource types of a node, and check and register your own types."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ import click
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.property_values import given_properties, secret_properties
 from quorate.cli.secret_files import secret_file_option
-from quorate.cli.session import Session, local, not_empty, reads
+from quorate.cli.session import Session, changes, local, not_empty, reads
 
 
 @click.group("type")
 def resource_type() -> None:
-    """List resource types and their properties, and check your own types."""
+    """List resource types and their properties, and check and register your own types."""
 
 
 @resource_type.command("list")
@@ -50,6 +50,58 @@ def show_type(session: Session, name: str) -> None:
     from quorate.schema.resource_types import TypeView
 
     session.show(session.fetch(TypeView, "resource-types", name))
+
+
+@resource_type.command("register")
+@click.argument("file", metavar="FILE")
+@changes
+def register_type(session: Session, file: str) -> None:
+    r"""Register a resource type for all nodes, or replace it by a new version.
+
+    FILE is a Python file with the name of the type. Its code runs as root on every node. The command returns when all
+    nodes that are up have the type. Other nodes get it when they start or join. A running resource uses a new version
+    at its next start.
+
+    \b
+    Example:
+      quorate type register ./static_site.py
+    """
+    from pathlib import Path
+
+    from quorate.model.problems import Refused, error, quoted
+    from quorate.model.resources.registered_type import MAX_CODE_BYTES
+    from quorate.schema.resource_types import TypeCode
+
+    path = Path(file)
+    if path.suffix != ".py":
+        raise Refused([error("type_file_name", file=quoted(file))])
+    try:
+        with path.open("rb") as opened:
+            content = opened.read(MAX_CODE_BYTES + 1)
+        if len(content) > MAX_CODE_BYTES:
+            raise Refused([error("type_code_too_large", most=MAX_CODE_BYTES >> 10)])
+        request = TypeCode(code=content.decode())
+    except (OSError, UnicodeDecodeError) as problem:
+        why = problem.strerror if isinstance(problem, OSError) else "it is not a text in UTF-8"
+        raise Refused([error("file_not_readable", source=f"file {quoted(file)}", problem=why)]) from problem
+    if not session.preview:
+        session.wait_s = session.timeout_s  # the next command usually needs the type
+    session.finish(session.change("PUT", "resource-types", path.stem, body=request), "registered")
+
+
+@resource_type.command("unregister")
+@click.argument("name", metavar="TYPE")
+@changes
+def unregister_type(session: Session, name: str) -> None:
+    r"""Remove a registered resource type from all nodes.
+
+    The command is refused while a resource has this type. The file that you have registered is not deleted.
+
+    \b
+    Example:
+      quorate type unregister static_site
+    """
+    session.finish(session.change("DELETE", "resource-types", name), "unregistered")
 
 
 @resource_type.command("check")
@@ -122,15 +174,15 @@ def check_type(
     from quorate.model.problems import Refused, error, quoted
     from quorate.model.resources.resource_type import complete_properties
     from quorate.resources import UnknownType, built_in_name, find_type
-    from quorate.resources.loading.own_types import TypeUnusable, load_from, types_folder
+    from quorate.resources.loading.own_types import TypeUnusable, load_from, type_file
     from quorate.schema.resource_types import TypeCheck, TypeCheckResult
     from quorate.sdk.testing import BLOCK_LIMIT_S, Blocked, end_if_blocked, run_checks
 
     is_file = "/" in name or name.endswith(".py")
-    file = Path(name).absolute() if is_file else types_folder() / f"{name}.py"
+    file = Path(name).absolute() if is_file else type_file(name)
     try:
         with end_if_blocked(BLOCK_LIMIT_S):
-            kind = load_from(file) if is_file else find_type(name)
+            kind = load_from(file) if is_file and file else find_type(name)
     except Blocked:
         reason = f"its code does not end within {BLOCK_LIMIT_S:g} s when it is loaded"
         raise Refused([error("type_file_unusable", file=quoted(name), reason=reason)]) from None
@@ -148,7 +200,7 @@ def check_type(
 
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda received, _: sys.exit(128 + received))  # the machines are removed first
-        own_file = file if file.exists() and not built_in_name(name) else None
+        own_file = None if built_in_name(name) else file
 
         def report(text: str) -> None:
             say(f"{text} ...", err=True)

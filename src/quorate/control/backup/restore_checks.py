@@ -15,6 +15,7 @@ from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.alert_receivers import receiver_problems
 from quorate.control.cluster.fence_devices import device_problems
 from quorate.control.cluster.heartbeat_settings import timing_problems
+from quorate.control.cluster.registered_types import registration_problems
 from quorate.control.execution.names import name_problems, name_taken, unknown_input
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.checkpoints import checkpoint_path_problems
@@ -61,7 +62,7 @@ def object_problems(backup: Backup, wanted: BackupContents, types: TypeCatalogue
     Resource types that are not built in are not loaded for this check.
     """
     objects = len(wanted.groups) + len(wanted.resources) + len(wanted.sets)
-    objects += len(wanted.fences) + len(wanted.receivers)
+    objects += len(wanted.fences) + len(wanted.receivers) + len(wanted.types)
     if objects > MAX_OBJECTS:
         return [error("backup_too_large", where="archive", objects=objects, most=MAX_OBJECTS)]
     return list(_problems(_cluster_of(backup), wanted, types))
@@ -73,11 +74,12 @@ def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]
     A missing resource type causes only a warning, because it can be installed later.
     """
     found: list[Problem] = []
+    of_backup = {name: types.read_code(name, record.code) for name, record in wanted.types.items()}
     for spec in wanted.resources.values():
-        if spec.type in types.names():
+        if _is_installed(spec.type, wanted, types):
             continue
-        manifest = types.find(spec.type)
-        if manifest is None:
+        manifest = of_backup.get(spec.type) or types.find(spec.type)
+        if manifest is None or isinstance(manifest, str):
             found.append(warning("type_not_here", where=spec.name, type=spec.type, resource=spec.name))
         else:
             found += _placed(f"resource/{spec.name}", specification_problems(spec, manifest))
@@ -90,8 +92,14 @@ def unloaded_types(wanted: BackupContents, types: TypeCatalogue) -> list[Problem
 
     The resources of such a type are checked only during the real restore.
     """
-    others = sorted({spec.type for spec in wanted.resources.values()} - set(types.names()))
+    used = {spec.type for spec in wanted.resources.values()}
+    others = sorted((used - set(types.names())) | wanted.types.keys())
     return [warning("type_not_loaded", type=name) for name in others]
+
+
+def _is_installed(name: str, wanted: BackupContents, types: TypeCatalogue) -> bool:
+    """Return True if this node has a type, and the backup does not bring its own code for it."""
+    return name not in wanted.types and name in types.names()
 
 
 def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -> Iterator[Problem]:
@@ -126,6 +134,8 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         yield from _placed(f"fence_device/{device.name}", device_problems(device))
     for receiver in wanted.receivers.values():
         yield from _placed(f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets))
+    for count, (name, record) in enumerate(wanted.types.items(), start=1):
+        yield from _placed(f"resource_type/{name}", registration_problems(record, types, count))
     for resource in list(wanted.resources.values()):
         yield from _placed(
             f"resource/{resource.name}", _resource(wanted, resource, view.resources_of.get(resource.group, {}), types)
@@ -158,7 +168,7 @@ def _missing(kind: str, expression: Expression, known: Container[str], where: st
 def _resource(
     wanted: BackupContents, spec: ResourceSpec, members: Container[str], types: TypeCatalogue
 ) -> list[Problem]:
-    manifest = types.find(spec.type) if spec.type in types.names() else None
+    manifest = types.find(spec.type) if _is_installed(spec.type, wanted, types) else None
     found = specification_problems(spec, manifest)
     if manifest is not None:
         wanted.resources[spec.id] = with_type_requirements(spec, manifest)

@@ -85,7 +85,7 @@ def find_differences(
     kept_names = {keys.name("group", spec.name) for spec in wanted.groups.values()}
     kept_names |= {keys.name("resource", spec.name) for spec in wanted.resources.values()}
     removed_groups = sorted(group for group in view.groups if group not in wanted.groups)
-    found = [_removed(view, group, kept_names, wanted) for group in removed_groups]
+    found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _restored_types(view, wanted)
     members = wanted.members()
     for group in sorted(wanted.groups):
         unit = _group(
@@ -96,6 +96,7 @@ def find_differences(
     found += _sets(view, wanted)
     found += _named_objects("fence_device", keys.SPEC_FENCE, view.fence_devices, wanted.fences, view.damaged)
     found += _named_objects("alert_receiver", keys.SPEC_ALERT, view.alert_receivers, wanted.receivers, view.damaged)
+    found += _removed_types(view, wanted)
     own = _cluster(view, wanted, same_cluster=same_cluster)
     return [*found, own] if own.writes else found
 
@@ -302,6 +303,32 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
             _free_name(unit, keys.name("set", known.record.name), kept_names)
         found.append(unit)
     return found
+
+
+def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+    """Return a unit for each resource type of the backup that is not registered with this code."""
+    found = []
+    for name, record in sorted(wanted.types.items()):
+        known, key = view.registered_types.get(name), keys.SPEC_TYPE + name
+        if known is None or known.record != record or key in view.damaged:
+            former = f"{known.record.version} -> " if known is not None else ""
+            detail = f"code that runs as root, version {former}{record.version}"
+            item = RestoreItem(action="changed" if known else "added", kind="resource_type", name=name, detail=detail)
+            found.append(RestoreUnit([item], [guard(key, known)], [put(key, record)]))
+    return found
+
+
+def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+    """Return a unit for each registered type that the backup lacks, unless a resource of the backup uses it (RT-02)."""
+    kept = wanted.types.keys() | {spec.type for spec in wanted.resources.values()}
+    return [
+        RestoreUnit(
+            [RestoreItem(action="removed", kind="resource_type", name=name)],
+            [guard(keys.SPEC_TYPE + name, view.registered_types[name])],
+            [delete(keys.SPEC_TYPE + name)],
+        )
+        for name in sorted(view.registered_types.keys() - kept)
+    ]
 
 
 N = TypeVar("N", FenceDevice, AlertReceiver)

@@ -3,7 +3,7 @@
 A restore uses these parts:
 
 - specifications and intents of groups
-- specifications of resources, group sets, fence devices and alert receivers
+- specifications of resources, group sets, fence devices, alert receivers and registered resource types
 - properties of the cluster
 - descriptions and metrics of networks
 - saved files of checkpoints
@@ -31,6 +31,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
 from quorate.model.resources.group_data import GroupData
+from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 
@@ -44,6 +45,7 @@ RESTORABLE: Final = (
     keys.INTENT_GROUP,
     keys.SPEC_FENCE,
     keys.SPEC_ALERT,
+    keys.SPEC_TYPE,
     keys.CHECKPOINT,
     keys.CHECKPOINT_DATA,
     keys.GROUP_DATA,
@@ -73,6 +75,8 @@ class BackupContents(MutableState):
     """The fence devices of the backup, by database key."""
     receivers: dict[str, AlertReceiver] = {}
     """The receivers of alerts, by database key."""
+    types: dict[str, RegisteredType] = {}
+    """The registered resource types, by name."""
     saved: dict[tuple[str, str], CheckpointState] = {}
     """The state of each saved checkpoint, by the ids of its resource and of the checkpoint."""
     chunks: dict[str, bytes] = {}
@@ -181,6 +185,11 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         if key != keys.SPEC_ALERT + receiver.name.casefold():
             raise Damaged(key, "it is not a valid record of an alert receiver")
         wanted.receivers[key] = receiver
+    elif key.startswith(keys.SPEC_TYPE):
+        registered = decode(value, RegisteredType, key)
+        if key != keys.SPEC_TYPE + registered.name:
+            raise Damaged(key, "it is not a valid record of a resource type")
+        wanted.types[registered.name] = registered
     elif key.startswith(keys.GROUP_DATA):
         wanted.data[key.removeprefix(keys.GROUP_DATA)] = decode(value, GroupData, key)
     elif key.startswith(keys.STORED_VALUES):

@@ -65,6 +65,10 @@ class _KnownTypes:
             return self._context.types.why_unusable(known)
         return "it is not installed on this node and no resource uses it, so only an administrator can ask for it"
 
+    def read_code(self, type_name: str, code: str) -> str:
+        del type_name, code
+        return "only an administrator can make a node run code"
+
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
         """Return None. An agent that judges values runs as root, so it gets only those of an administrator."""
         del type_name, name, values

@@ -18,9 +18,10 @@ T = TypeVar("T")
 class TypeNotRead(Exception):
     """Only a program can read this type, and the event loop must not wait for it. `with_types_read` handles this."""
 
-    def __init__(self, type_name: str) -> None:
+    def __init__(self, type_name: str, code: str | None = None) -> None:
         super().__init__(type_name)
         self.type_name = type_name
+        self.code = code
 
 
 class TypeCatalogue(Protocol):
@@ -35,6 +36,13 @@ class TypeCatalogue(Protocol):
 
     def why_unusable(self, type_name: str) -> str:
         """Return why this node cannot use a type, or an empty text if it can."""
+        ...
+
+    def read_code(self, type_name: str, code: str) -> Manifest | str:
+        """Run the code of a type that is not installed yet. Return its manifest, or why this node cannot use it.
+
+        Raises TypeNotRead in the event loop, unless a thread has read this code before.
+        """
         ...
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
@@ -57,7 +65,10 @@ async def with_types_read(types: TypeCatalogue, attempt: Callable[[], Awaitable[
         try:
             return await attempt()
         except TypeNotRead as missing:
-            await in_thread(types.why_unusable, missing.type_name)
+            if missing.code is None:
+                await in_thread(types.why_unusable, missing.type_name)
+            else:
+                await in_thread(types.read_code, missing.type_name, missing.code)
 
 
 class _NoTypes:
@@ -66,6 +77,10 @@ class _NoTypes:
 
     def why_unusable(self, type_name: str) -> str:
         return f"this node has no resource type {type_name}"
+
+    def read_code(self, type_name: str, code: str) -> str:
+        del code
+        return self.why_unusable(type_name)
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> None:
         del type_name, name, values

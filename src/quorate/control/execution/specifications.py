@@ -22,6 +22,7 @@ from quorate.model.history import ChangeAction, FieldChange, ObjectChange, Plain
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.dependency import format_dependency
+from quorate.model.resources.registered_type import RegisteredType, version_of
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 
@@ -36,6 +37,7 @@ _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
     (keys.SPEC_NETWORK, "network", NetworkSpec),
     (keys.SPEC_FENCE, "fence_device", FenceDevice),
     (keys.SPEC_ALERT, "alert_receiver", AlertReceiver),
+    (keys.SPEC_TYPE, "resource_type", RegisteredType),
 )
 
 
@@ -65,6 +67,7 @@ def known_record(view: ClusterView, key: str) -> Known[Any] | None:
         keys.SPEC_NETWORK: view.networks,
         keys.SPEC_FENCE: view.fence_devices,
         keys.SPEC_ALERT: view.alert_receivers,
+        keys.SPEC_TYPE: view.registered_types,
     }
     prefix = next((prefix for prefix in tables if key.startswith(prefix)), None)
     own = key.removeprefix(prefix or "")
@@ -135,7 +138,13 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
 
 
 def _field_change(view: ClusterView, field: str, before: object, after: object) -> FieldChange:
-    """Return the change of one field. For a secret, the change tells that the value differs, but does not show it."""
+    """Return the change of one field. For a secret, the change tells that the value differs, but does not show it.
+
+    Of the code of a resource type, the change shows only the version, because viewers can read the history.
+    """
+    if field == "code":
+        old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))
+        return FieldChange(field="version", before=old, after=new)
     if field.startswith("secrets."):
         word = "(another value)" if before and after else "(set)"
         return FieldChange(field=field, before="(set)" if before else None, after=word if after else None)

@@ -120,7 +120,7 @@ def create_resource(
             raise Refused([*problems, *refusals])
         problems += check_properties(manifest, request.properties, sealed=later_secrets)
         problems += instance_problems(view, group.id, manifest) if group else []
-        problems += _unit_warnings(view, manifest.name)
+        problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
     values, faults = _read_common(request.common, manifest)
     problems += faults
     problems += _action_problems(manifest, values) if manifest is not None else []
@@ -162,7 +162,18 @@ def create_resource(
         ),
         answer=ChangeResult(id=spec.id, name=spec.name, warnings=tuple(problems)),
     )
+    if registered := view.registered_types.get(spec.type):  # so nobody removes or replaces the type at the same moment
+        key = keys.SPEC_TYPE + spec.type
+        guards, writes = (*change.guards, guard(key, registered)), (*change.writes, put(key, registered.record))
+        change = replace(change, guards=guards, writes=writes)
     return audited(change, change_context, "create", "resource")
+
+
+def _outdated_code(view: ClusterView, type_name: str, manifest: Manifest) -> list[Problem]:
+    """Return a problem if this node still has the code of a type that was replaced or removed."""
+    known = view.registered_types.get(type_name) if manifest.code_version else None
+    is_outdated = manifest.is_registered if known is None else known.record.version != manifest.code_version
+    return [error("type_outdated_here", where="type", type=manifest.name)] if is_outdated else []
 
 
 def change_resource(

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar, TypeVarTuple, cast
 
 from quorate.control.cluster import alert_receivers as alerts
-from quorate.control.cluster import fault_domains, networks, quorum
+from quorate.control.cluster import fault_domains, networks, quorum, registered_types
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
@@ -49,6 +49,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.dependency import Expression, format_dependency, providers
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
+from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
@@ -57,6 +58,7 @@ from quorate.schema.fencing import FenceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.quorum import QuorumRequest
+from quorate.schema.resource_types import TypeCode
 from quorate.schema.resources import MoveResourceRequest, NewCheckpoint, NewResource, ResourceChange
 
 V = TypeVar("V")
@@ -134,6 +136,8 @@ def _delete_object(view: ClusterView, key: str) -> Iterator[Step]:
             yield _step(fencing.delete_device, name)
         case AlertReceiver(name=name):
             yield _step(alerts.delete_receiver, name)
+        case RegisteredType(name=name):
+            yield _step(registered_types.unregister_type, name)
         case _:
             return
 
@@ -169,6 +173,8 @@ def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
             yield _step(_device, record)
         case AlertReceiver():
             yield _step(_receiver, record)
+        case RegisteredType():
+            yield _step(registered_types.register_type, record.name, TypeCode(code=record.code))
         case _:
             return
 
@@ -257,6 +263,8 @@ def _change_object(target: WantedState, now: Value, wanted: Value) -> Iterator[S
                     **{name: getattr(wanted, name) for name in alerts.SETTINGS},
                 ),
             )
+        case RegisteredType(), RegisteredType():
+            yield _step(registered_types.register_type, now.name, TypeCode(code=wanted.code))
         case FaultDomainTree(), FaultDomainTree():
             yield _step(fault_domains.restore_fault_domains, wanted)
         case NetworkSpec(), NetworkSpec():

@@ -9,7 +9,7 @@ from quorate.control.queries.object_properties import Effective, object_properti
 from quorate.core.fencing.required_proof import proof_for_resource
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Characteristic, Manifest
-from quorate.model.resources.workload import ResourceSpec
+from quorate.model.resources.workload import CORE_GROUP, ResourceSpec
 from quorate.schema.properties import ObjectProperties
 
 
@@ -30,7 +30,7 @@ def resource_properties(context: TypedReadContext) -> list[ObjectProperties]:
             "persistent_state": seen.desired_state == "online",
             "depends_on": seen.depends_on,
             "possible_owners": list(seen.possible_owners),
-            "core_resource": False,
+            "core_resource": spec.group == CORE_GROUP,
             "registry_checkpoints": [point.path for point in spec.checkpoints],
             "crypto_checkpoints": [point.path for point in spec.checkpoints if point.secret],
             "resource_specific_status": seen.detail,

@@ -5,7 +5,8 @@ from __future__ import annotations
 from quorate.control.execution.names import type_problem, unknown_name
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.cluster_view import ClusterView
-from quorate.core.missing_types import different_versions
+from quorate.core.missing_types import different_versions, type_report
+from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, Refused, warning
 from quorate.model.resources.properties import PropertyDefinition
 from quorate.schema.resource_types import TypeList, TypePropertyView, TypeView
@@ -20,12 +21,25 @@ def version_problems(view: ClusterView, text: str = "") -> list[Problem]:
     ]
 
 
+def unusable_problems(view: ClusterView, name: str) -> list[Problem]:
+    """Return a warning for each node that is up, and cannot use the registered version of a type."""
+    known, reports = view.registered_types.get(name), {node: type_report(view, node) for node in view.authority.up()}
+    return [
+        warning("type_unusable_there", where=f"type.{name}", node=node_name(view, node), type=name, reason=reason)
+        for node, report in sorted(reports.items())
+        if known and report.received.get(name) == known.record.version and (reason := report.unusable.get(name))
+    ]
+
+
 def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
     """Return the installed types whose names contain this text.
 
     Without a text, return the systemd units and OCF agents only as two forms of names.
     """
-    return TypeList(types=types.search(text) if text else types.names(), problems=tuple(version_problems(view, text)))
+    names = types.search(text) if text else types.names()
+    registered = {name: view.registered_types[name].record.version for name in names if name in view.registered_types}
+    problems = version_problems(view, text) + [one for name in registered for one in unusable_problems(view, name)]
+    return TypeList(types=names, registered=registered, problems=tuple(problems))
 
 
 def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
@@ -45,7 +59,11 @@ def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
         required_proof=manifest.required_proof,
         properties=tuple(map(_property_view, manifest.properties)),
         version=manifest.code_version,
-        problems=tuple(one for one in version_problems(view) if one.where == f"type.{name}"),
+        is_registered=manifest.is_registered,
+        problems=(
+            *(one for one in version_problems(view) if one.where == f"type.{name}"),
+            *unusable_problems(view, name),
+        ),
     )
 
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.missing_types import missing_type, types_to_check
+from quorate.core.missing_types import awaited_type, missing_type, types_to_check
 from quorate.core.occupancy import APART, STRICT, TOGETHER
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
 from quorate.core.placement.replicas import replica_obstacle
@@ -28,6 +28,7 @@ BY_OTHERS: Final = frozenset({"lacks_capacity", "anti_affinity", "companions_els
 """Reasons against a node that end when other groups move, although neither the group nor the node has changed."""
 BY_RULE: Final = BY_OTHERS | {
     "not_possible_owner",
+    "type_awaited",
     "type_missing",
     "unit_missing",
     "unit_unusable",
@@ -210,6 +211,8 @@ def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, a
     if asked.units and (found := missing_unit(placement_state.view, node, asked.units)) is not None:
         return found
     if asked.types and (found := missing_type(placement_state.view, node, asked.types)) is not None:
+        return found
+    if asked.types and (found := awaited_type(placement_state.view, node, asked.types)) is not None:
         return found
     if asked.replicated and (found := replica_obstacle(placement_state.view, group.id, node)) is not None:
         return found

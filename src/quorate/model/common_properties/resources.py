@@ -90,7 +90,7 @@ RESOURCE: Final = PropertyClass(
             "",
             "nodes on which the resource can run; none: every node; to change it, use --possible-owner",
         ),
-        shown("core_resource", "CoreResource", "always no: the cluster has no core resources"),
+        shown("core_resource", "CoreResource", "if the resource is in the core group, which has the cluster's address"),
         shown("resource_class", "ResourceClass", "class of the resource type"),
         shown("characteristics", "Characteristics", "characteristics of the resource type"),
         shown(

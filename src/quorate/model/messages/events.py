@@ -32,6 +32,9 @@ EVENTS: Final[Messages] = {
         "the failure inside resource {name} is over",
         cause="The type of the resource does not report the failure any more.",
     ),
+    "resource_type_changed": Message("resource type {name} has a new version", cause=BY_HAND),
+    "resource_type_created": Message("resource type {name} was registered", cause=BY_HAND),
+    "resource_type_deleted": Message("resource type {name} was unregistered", cause=BY_HAND),
     "alert_receiver_changed": Message(
         "alert receiver {name} was changed: {fields:PROPERTIES}",
         cause=BY_HAND,

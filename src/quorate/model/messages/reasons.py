@@ -369,6 +369,11 @@ REASONS: Final[Messages] = {
         "the largest number of groups (start_limit {detail:NUMBER}) is already starting on {node!n}",
         cause="The group starts as soon as another group has finished its start.",
     ),
+    "type_awaited": Message(
+        "{node!n} has not received the resource type {subject:TYPE} yet",
+        cause="The type was registered a moment ago, or while the node was away. The node gets it by itself.",
+        remedy="wait a few seconds",
+    ),
     "type_missing": Message(
         "{node!n} cannot use the resource type {subject:TYPE}: {detail:REASON}",
         cause="A resource of the group has this type. Only nodes that can use the type can own the group.",

@@ -225,7 +225,7 @@ PROBLEMS: Final[Messages] = {
         "the nodes have different versions of the resource type {type}: {versions}",
         cause="The file or the package of the type was changed only on some nodes. During an upgrade, this is normal. "
         "Afterwards, a resource could behave differently after a move.",
-        remedy="install the same version on every node. A resource uses it at its next start",
+        remedy="register the type, or install the same version on every node. A resource uses it at its next start",
     ),
     "node_runs_former_version": Message(
         "{node!n} runs version {running}, but version {installed} is installed on its machine",

@@ -1,4 +1,4 @@
-"""Defines what each node reports about the resource types that resources of the cluster use (decision 0165)."""
+"""Defines what each node reports about the resource types that are registered or in use (decisions 0165, 0231)."""
 
 from __future__ import annotations
 
@@ -12,5 +12,7 @@ class TypesFact(Value, frozen=True, kw_only=True):
     """The types that this node cannot use, each with the reason."""
     versions: dict[str, str] = {}
     """The version of the code of each other type that is not a part of Quorate."""
+    received: dict[str, str] = {}
+    """The version of each registered type, as this node knew it when it made this report."""
     found: dict[str, str] = {}
     """What OCF agents say about resources that run on this node although they should not, by the id of the resource."""

@@ -62,6 +62,8 @@ class FilePaths:
         """The keys that encrypt secret properties. The newest key is the last one."""
         self.replicas: Final = self.state / "replicas"
         """The folder with what this node must know about its replicas of resources after a restart."""
+        self.registered_types: Final = self.state / "types"
+        """The folder with this node's copies of the registered resource types."""
         self.start_notes: Final = self.state / "started"
         """The folder with a note for each resource of an OCF agent that was started here, and not stopped again."""
         self.quorum_seen: Final = self.state / "quorum.json"

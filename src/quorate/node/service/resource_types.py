@@ -11,11 +11,12 @@ from quorate.adapters import systemd
 from quorate.control.execution.resource_types import TypeNotRead
 from quorate.files.path_uses import CHANGE_LIMIT_S, REFUSED, path_refusal
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.registered_type import version_of
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.resources.units import unit_of
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, is_read_by_program
-from quorate.resources.loading.own_types import own_type_names
+from quorate.resources.loading.own_types import TypeUnusable, own_type_names, read_manifest_of_code
 from quorate.runtime.disk_work import DiskWork
 from quorate.runtime.threads import is_in_event_loop
 
@@ -33,6 +34,8 @@ class InstalledTypes:
     def __init__(self) -> None:
         self._answers: dict[str, Manifest | str] = {}
         """The manifest of each type that was read, or why this node cannot use the type."""
+        self._code_answers: dict[tuple[str, str], Manifest | str] = {}
+        """The same for code that was to be registered, by name and version."""
 
     def find(self, type_name: str) -> Manifest | None:
         """Return the manifest of a type, or None if this node cannot use it. Read only a type that was never read."""
@@ -52,6 +55,18 @@ class InstalledTypes:
             raise TypeNotRead(type_name)
         answer = self._answers[type_name]
         return "" if isinstance(answer, Manifest) else answer
+
+    def read_code(self, type_name: str, code: str) -> Manifest | str:
+        """Return the manifest in the code of a type, or why this node cannot use it. A thread reads it again."""
+        key = type_name, version_of(code.encode())
+        if not is_in_event_loop():
+            try:
+                self._code_answers[key] = read_manifest_of_code(type_name, code)
+            except TypeUnusable as problem:
+                self._code_answers[key] = str(problem)
+        elif key not in self._code_answers:
+            raise TypeNotRead(type_name, code)
+        return self._code_answers[key]
 
     def objection(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Objection | None:
         """Return what a type has against these properties. Ask an OCF agent, or look at a unit or at paths."""

@@ -1,4 +1,4 @@
-"""Report to the cluster which resource types this node cannot use, and which versions the others have (decision 0165).
+"""Keep the files of registered resource types, and report which types this node can use (decisions 0165 and 0231).
 
 A group with a type that cannot be used cannot run here. Without this report, the cluster would find that out only by
 trying, after another node has failed.
@@ -6,12 +6,17 @@ trying, after another node has failed.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Collection, Mapping
+from pathlib import Path
 from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.core.missing_types import type_report
+from quorate.files.paths import write_file
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import TypesFact
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -24,7 +29,7 @@ CHECK_INTERVAL_S: Final = 10.0
 
 
 class TypeReportTask:
-    """Keeps this node's report about resource types up to date.
+    """Keeps this node's files of registered types and its report about resource types up to date.
 
     `types` returns the resource types of this node. It loads much code, which would delay the start of the service.
     `found` returns what agents have found on this node (`node.tasks.leftovers`).
@@ -36,24 +41,37 @@ class TypeReportTask:
         self._context = context
         self._found = found
         self._types = types
-        self.wake = Wake((keys.SPEC_RESOURCE, keys.MEMBER), CHECK_INTERVAL_S)
+        self.wake = Wake((keys.SPEC_RESOURCE, keys.SPEC_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
 
     async def run(self) -> None:
         """Check the types of all resources again and again. Never returns."""
         while True:
             await self.wake.wait()
+            view = self._context.view
+            if view.cluster is None:
+                continue  # the database was not read yet, so every file would seem to be left over
+            registered = {name: known.record for name, known in view.registered_types.items()}
+            damaged = [key.removeprefix(keys.SPEC_TYPE) for key in view.damaged if key.startswith(keys.SPEC_TYPE)]
+            # This does not wait for the admission, so that a node which comes back starts the newest code.
+            not_stored = await in_thread(store_types, self._context.file_paths.registered_types, registered, damaged)
             if not self._context.is_up():
                 continue  # the admission of this node wakes this task again
-            used = sorted({known.record.type for known in self._context.view.resources.values()})
-            report = await in_thread(self._examine, used)
+            used = {known.record.type for known in view.resources.values()}
+            removed = type_report(view, self._context.node).received.keys() - used - registered.keys()
+            report = await in_thread(self._examine, sorted(used | registered.keys()), removed)
+            received = {name: record.version for name, record in registered.items()}
             try:
-                await self._report(replace(report, found=dict(self._found())))
+                await self._report(
+                    replace(report, unusable=report.unusable | not_stored, received=received, found=dict(self._found()))
+                )
             except StoreError as problem:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 
-    def _examine(self, used: list[str]) -> TypesFact:
+    def _examine(self, used: list[str], removed: Collection[str]) -> TypesFact:
         """Read the types of these names, which can take seconds."""
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
+        for name in removed:
+            types.why_unusable(name)  # the catalogue forgets its manifest
         for name in used:
             if reason := types.why_unusable(name):
                 unusable[name] = reason
@@ -68,3 +86,35 @@ class TypeReportTask:
             return
         if not await write_report(self._context, "types", known, report):
             self.wake.repeat()
+
+
+def store_types(folder: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]) -> dict[str, str]:
+    """Give each registered type its file in `folder`, and delete all other types there but those in `kept`.
+
+    Return the types whose files cannot be written, each with the reason.
+    """
+    not_stored: dict[str, str] = {}
+    for name, record in registered.items():
+        try:
+            _store(folder / f"{name}.py", record.code.encode())
+        except OSError as problem:
+            not_stored[name] = f"its file cannot be written in {folder}: {problem.strerror or problem}"
+    for file in folder.glob("*.py"):
+        if file.stem not in registered and file.stem not in kept:
+            try:
+                file.unlink()
+            except OSError as problem:
+                log.warning("resource types", detail=f"{file} cannot be deleted: {problem.strerror}")
+    return not_stored
+
+
+def _store(file: Path, code: bytes) -> None:
+    """Write a file unless it has this content: for resource hosts, another time of the file is another version."""
+    if file.is_file() and file.read_bytes() == code:
+        return
+    file.parent.mkdir(mode=0o700, exist_ok=True)
+    folder = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        write_file(folder, file.name, code)
+    finally:
+        os.close(folder)

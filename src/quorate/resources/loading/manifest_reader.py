@@ -6,15 +6,19 @@ import os
 import sys
 
 from quorate.model.base import encode
-from quorate.resources.loading.own_types import ManifestAnswer, TypeUnusable, versioned_manifest
+from quorate.resources.loading.own_types import ManifestAnswer, TypeUnusable, manifest_in_code, versioned_manifest
 
 
 def main() -> None:
-    """Load the type that the first argument names, and print a ManifestAnswer. What the type prints is dropped."""
+    """Load the type that the first argument names, and print a ManifestAnswer. What the type prints is dropped.
+
+    If the second argument is `-`, the standard input has the code of the type.
+    """
+    name, code = sys.argv[1], sys.stdin.buffer.read() if sys.argv[2:] == ["-"] else None
     with os.fdopen(os.dup(1), "wb") as answer, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
         os.dup2(nothing.fileno(), 1)
         try:
-            found = ManifestAnswer(manifest=versioned_manifest(sys.argv[1]))
+            found = ManifestAnswer(manifest=versioned_manifest(name) if code is None else manifest_in_code(name, code))
         except TypeUnusable as problem:
             found = ManifestAnswer(problem=str(problem))
         answer.write(encode(found))

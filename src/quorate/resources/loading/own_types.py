@@ -1,7 +1,8 @@
-"""Find resource types that others have written: as files in /etc/quorate/types, or in Python packages.
+"""Find resource types that others have written: registered ones, files of this node, and those in Python packages.
 
-A type `disk_scrub` is the file `disk_scrub.py` in this folder, or an entry point `disk_scrub` of the group
-`quorate.types` in an installed package. `module:Class` names any class that Python can import.
+A type `disk_scrub` is the first of these that exists: the node's copy of the registered type, the file
+/etc/quorate/types/disk_scrub.py, or an entry point `disk_scrub` of the group `quorate.types` in an installed package.
+`module:Class` names any class that Python can import.
 
 Only resource hosts and the command line load such code (`load_type`). In the service, code that never returns would
 stop the whole node. So the service asks a process of its own for the manifest (`read_manifest`).
@@ -10,13 +11,13 @@ stop the whole node. So the service asks a process of its own for the manifest (
 from __future__ import annotations
 
 import functools
-import hashlib
 import importlib
 import os
 import re
 import sys
 import time
 import types
+from collections.abc import Callable
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 from typing import Final
@@ -26,6 +27,7 @@ import msgspec
 from quorate.files.path_rights import change_problem
 from quorate.model.base import Damaged, Value, decode, encode, prepared, replace
 from quorate.model.problems import has_errors, quoted
+from quorate.model.resources.registered_type import TYPE_NAME, version_of
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
@@ -36,7 +38,6 @@ ANSWER_LIMIT_S: Final = 10.0
 RETRY_S: Final = 60.0
 """Seconds until a type is loaded again that was not loaded in time. The machine may have been busy."""
 
-_NAME: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]{0,63}")
 _CLASS: Final = re.compile(r"[\w.]{1,200}:\w{1,100}")
 
 
@@ -56,13 +57,29 @@ class ManifestAnswer(Value, frozen=True, kw_only=True):
 
 
 def types_folder() -> Path:
-    """Return the folder with the files of types."""
+    """Return the folder with the files of types that only this node has."""
     return Path(os.environ.get("QUORATE_ROOT", "/")) / "etc/quorate/types"
 
 
+def _registered_folder() -> Path:
+    """Return the folder in which the service keeps the files of registered types (`FilePaths.registered_types`)."""
+    return Path(os.environ.get("QUORATE_ROOT", "/")) / "var/lib/quorate/types"
+
+
+def _folders() -> list[Path]:
+    """Return the folders with types that this user can read. Only root can read that of the registered types."""
+    return [folder for folder in (_registered_folder(), types_folder()) if os.access(folder, os.R_OK | os.X_OK)]
+
+
+def type_file(name: str) -> Path | None:
+    """Return the file of a type on this node, or None if the type has no file of its own."""
+    files = (folder / f"{name}.py" for folder in _folders() if TYPE_NAME.fullmatch(name))
+    return next((file for file in files if file.exists()), None)
+
+
 def own_type_names() -> tuple[str, ...]:
-    """Return the names of all types in the folder and in installed packages."""
-    names = {path.stem for path in types_folder().glob("*.py") if _NAME.fullmatch(path.stem)}
+    """Return the names of all types in files and in installed packages."""
+    names = {path.stem for folder in _folders() for path in folder.glob("*.py") if TYPE_NAME.fullmatch(path.stem)}
     return tuple(sorted(names | set(entry_points(group=ENTRY_POINTS).names)))
 
 
@@ -95,18 +112,27 @@ def read_manifest(name: str) -> Manifest:
     return answer.manifest
 
 
+def read_manifest_of_code(name: str, code: str) -> Manifest:
+    """Return the manifest of a type that has no file yet. Another process runs the code. Raises TypeUnusable."""
+    try:
+        answer = _run_reader(name, "-", code=code.encode())
+    except _NoAnswer:
+        raise TypeUnusable(f"it was not loaded within {ANSWER_LIMIT_S:g} s, or ended the process") from None
+    if answer.manifest is None:
+        raise TypeUnusable(answer.problem)
+    return answer.manifest
+
+
 def _place(name: str) -> Path | str:
     """Return the file of a type, or the place `module:Class` of its class. Raises TypeUnusable."""
     if ":" in name:
         if not _CLASS.fullmatch(name):
             raise TypeUnusable(f"{quoted(name)} does not have the form module:Class")
         return name
-    path = types_folder() / f"{name}.py"
-    if _NAME.fullmatch(name):
-        if path.exists():
-            return path
-        if entry_point := _entry_point(name):
-            return entry_point.value
+    if path := type_file(name):
+        return path
+    if TYPE_NAME.fullmatch(name) and (entry_point := _entry_point(name)):
+        return entry_point.value
     raise TypeUnusable(f"this node has no resource type {name}")
 
 
@@ -126,12 +152,19 @@ def versioned_manifest(name: str) -> Manifest:
 
     The version is that of the package, or the beginning of a digest of the file.
     """
-    kind = load_type(name)
-    version = "" if isinstance(_place(name), Path) else _package_version(name)
+    kind, place = load_type(name), _place(name)
+    version = "" if isinstance(place, Path) else _package_version(name)
     path = getattr(sys.modules[kind.__module__], "__file__", None)
     if not version and path:
-        version = hashlib.sha256(Path(path).read_bytes()).hexdigest()[:12]
-    return replace(kind.manifest, code_version=version)
+        version = version_of(Path(path).read_bytes())
+    is_registered = isinstance(place, Path) and place.parent == _registered_folder()
+    return replace(kind.manifest, code_version=version, is_registered=is_registered)
+
+
+def manifest_in_code(name: str, code: bytes) -> Manifest:
+    """Run the code of a type in this process, and return its manifest. Raises TypeUnusable."""
+    path = Path(f"{name}.py")
+    return _checked(path, lambda: _class_in_code(path, code)).manifest
 
 
 def _changed_ns(place: Path | str) -> int:
@@ -146,8 +179,13 @@ def load_from(place: Path | str, changed_ns: int = 0) -> type[ResourceType]:
     Another `changed_ns` is another version of the file.
     """
     del changed_ns
+    return _checked(place, lambda: _class_in_file(place) if isinstance(place, Path) else _class_in_package(place))
+
+
+def _checked(place: Path | str, load: Callable[[], object]) -> type[ResourceType]:
+    """Return what `load` finds, if that is a resource type with a valid manifest. Raises TypeUnusable."""
     try:
-        found = _class_in_file(place) if isinstance(place, Path) else _class_in_package(place)
+        found = load()
     except TypeUnusable:
         raise
     except (Exception, SystemExit) as problem:
@@ -166,15 +204,20 @@ def load_from(place: Path | str, changed_ns: int = 0) -> type[ResourceType]:
 
 
 def _class_in_file(path: Path) -> object:
-    """Run the file, and return the resource type in it. The manifest of the type must have the name of the file."""
+    """Run a file that only root can change, and return the resource type in it."""
     if reason := change_problem(str(path.absolute())):
         raise TypeUnusable(f"{path} must not run as root, because {reason}")
     if not path.is_file():
         raise TypeUnusable(f"{path} is missing, or is not a regular file")
+    return _class_in_code(path, path.read_bytes())
+
+
+def _class_in_code(path: Path, code: bytes) -> object:
+    """Run the code of a file, and return the resource type whose manifest has the name of the file."""
     module = types.ModuleType(f"quorate_type_{path.stem}")
     module.__file__ = str(path)
     sys.modules[module.__name__] = module  # classes of data find their module there
-    exec(compile(path.read_bytes(), path, "exec"), module.__dict__)  # noqa: S102 - only root can change the file
+    exec(compile(code, path, "exec"), module.__dict__)  # noqa: S102 - it comes from root or an administrator
     others: list[str] = []
     for one in vars(module).values():
         if isinstance(one, type) and issubclass(one, ResourceType) and one.__module__ == module.__name__:
@@ -198,8 +241,12 @@ def _ask(name: str, version: str) -> ManifestAnswer:
     Raise _NoAnswer if there is no answer. This result is not kept in the cache.
     """
     del version
-    words = python_module("quorate.resources.loading.manifest_reader", name)
-    text = ChildProgram(words, limit_s=ANSWER_LIMIT_S, errors="dropped").run_blocking().output
+    return _run_reader(name)
+
+
+def _run_reader(*arguments: str, code: bytes = b"") -> ManifestAnswer:
+    words = python_module("quorate.resources.loading.manifest_reader", *arguments)
+    text = ChildProgram(words, limit_s=ANSWER_LIMIT_S, input=code, errors="dropped").run_blocking().output
     try:
         return msgspec.json.decode(text, type=prepared(ManifestAnswer))
     except msgspec.DecodeError:

@@ -1,0 +1,112 @@
+"""Commands that register a resource type for all nodes, replace it, and remove it (RT-01, RT-02, decision 0231).
+
+`node.tasks.type_reports` writes the code into a file on each node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.names import unknown_name
+from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
+from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.versions import functional_level
+from quorate.core.missing_types import type_report
+from quorate.model import keys
+from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quoted, warning
+from quorate.model.records import guard
+from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTERED_TYPES, TYPE_NAME, RegisteredType
+from quorate.model.resources.resource_type import Manifest
+from quorate.model.resources.workload import ResourceSpec
+from quorate.schema.resource_types import TypeCode
+
+REGISTERED_TYPES_LEVEL: Final = 3
+"""Below this functional level, a node may ignore registered types."""
+
+
+def register_type(
+    view: ClusterView, name: str, request: TypeCode, change_context: ChangeContext
+) -> Change[ChangeResult]:
+    """Register a resource type for all nodes, or replace its code."""
+    record, known = RegisteredType(name=name, code=request.code), view.registered_types.get(name)
+    if known is not None and known.record == record:
+        return no_change(ChangeResult(id=name, name=name, changed=False))
+    problems = registration_problems(record, change_context.types, len(view.registered_types.keys() | {name}))
+    if functional_level(view) < REGISTERED_TYPES_LEVEL:
+        problems.append(error("type_needs_level", where="name", level=REGISTERED_TYPES_LEVEL))
+    if problems:
+        raise Refused(problems)
+    if change_context.preview:  # it leaves no record, so it must not run code
+        problems.append(warning("type_code_not_run", where="code", type=name))
+    elif isinstance(manifest := change_context.types.read_code(name, record.code), str):
+        problems.append(error("type_code_unusable", where="code", type=name, reason=manifest))
+    else:
+        problems += [problem for spec in _users(view, name) for problem in _misfits(spec, manifest)]
+    if has_errors(problems):
+        raise Refused(problems)
+    key, answer = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
+    change = Change((guard(key, known),), (put(key, record),), answer)
+    return audited(change, change_context, "register", "resource_type", f"version {record.version}")
+
+
+def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
+    """Return the problems with the name and the size of a type, if `count` types are to be registered in all."""
+    name, size, problems = record.name, len(record.code.encode()), list[Problem]()
+    if not TYPE_NAME.fullmatch(name):
+        problems.append(error("type_name_form", where="name", name=quoted(name)))
+    elif name.casefold() in types.names() and (same := types.find(name.casefold())) and not same.code_version:
+        problems.append(error("type_built_in", where="name", type=name))
+    if size > MAX_CODE_BYTES:
+        problems.append(error("type_code_too_large", where="code", most=MAX_CODE_BYTES >> 10))
+    if count > MAX_REGISTERED_TYPES:
+        problems.append(error("too_many_types", where="name", most=MAX_REGISTERED_TYPES))
+    return problems
+
+
+def _misfits(spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
+    """Return why an existing resource cannot use a new version of its type."""
+    reasons = [
+        problem.what
+        for problem in specification_problems(spec, manifest.with_secrets(spec.secrets))
+        if problem.severity is Severity.ERROR
+    ]
+    # Failovers go by what the resource has stored, for example by the proof that its former node is off.
+    needed = with_type_requirements(spec, manifest)
+    if fields := [name for name in spec.__struct_fields__ if getattr(spec, name) != getattr(needed, name)]:
+        reasons.append(f"it changes {', '.join(fields)}")
+    for reason in reasons:
+        yield error("type_does_not_fit", where=f"resource.{spec.name}", resource=spec.name, reason=reason)
+
+
+def unregister_type(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+    """Remove a registered resource type that no resource uses."""
+    known = view.registered_types.get(name)
+    if known is None:
+        raise Refused([unknown_name("registered resource type", name, view.registered_types, "name")])
+    if users := _users(view, name):
+        names = ", ".join(spec.name for spec in users)
+        raise Refused([error("type_in_use", where="name", type=name, resources=names, first=users[0].name)])
+    key = keys.SPEC_TYPE + name  # `create_resource` writes this key again, so the guard also covers a new resource
+    change = Change((guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
+    return audited(change, change_context, "unregister", "resource_type")
+
+
+def _users(view: ClusterView, name: str) -> list[ResourceSpec]:
+    users = (known.record for known in view.resources.values() if known.record.type == name)
+    return sorted(users, key=lambda spec: spec.name.casefold())
+
+
+def nodes_know_type(name: str) -> Condition:
+    """Return the condition that every node that is up has the registered version of a type, or has removed it."""
+
+    def check(view: ClusterView) -> Outcome:
+        known = view.registered_types.get(name)
+        version = known.record.version if known is not None else None
+        knows = all(type_report(view, node).received.get(name) == version for node in view.authority.up())
+        return "done" if knows else "pending"
+
+    return check

@@ -1,0 +1,251 @@
+"""Register, replace and remove a resource type: the commands, the files of a node, the history and backups."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from in_memory.command_line import CommandLine
+from in_memory.commands_run import Command, make_group, make_resource, problems_of, refused, run
+from in_memory.node_in_memory import NodeInMemory, faces_world
+from in_memory.task_context import GivenContext
+
+from quorate.control.backup.backup import take_backup
+from quorate.control.backup.restore import restore
+from quorate.control.cluster.registered_types import nodes_know_type, register_type, unregister_type
+from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
+from quorate.control.execution.wait import wait_for
+from quorate.control.groups.resource import delete_resource
+from quorate.control.queries.resource_types import list_types
+from quorate.model import keys
+from quorate.model.backup.restore import RestoreRequest
+from quorate.model.base import replace
+from quorate.model.membership import MemberRecord
+from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTERED_TYPES, RegisteredType, version_of
+from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.workload import ResourceSpec
+from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.tasks.type_reports import TypeReportTask, store_types
+from quorate.resources.loading.own_types import types_folder
+from quorate.schema.resource_types import TypeCode
+
+CODE = """
+from quorate.model.base import replace
+from misbehaving_types import WellBehaved
+
+class Own(WellBehaved):
+    manifest = replace(WellBehaved.manifest, name="own")
+"""
+NEWER = CODE + "# corrected\n"
+LIMIT_S = 60.0
+
+
+def register(code: str, name: str = "own") -> Command:
+    return lambda view, change_context: register_type(view, name, TypeCode(code=code), change_context)
+
+
+def unregister(name: str = "own") -> Command:
+    return lambda view, change_context: unregister_type(view, name, change_context)
+
+
+async def prepare(world: NodeInMemory, level: int = 3) -> None:
+    """Set the functional level, and let only node 1 be up."""
+    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster_spec, functional_level=level)))
+    for node in (2, 3):
+        await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+
+
+async def put_type(world: NodeInMemory, code: str = CODE, name: str = "own") -> None:
+    """Store a type without the process that loads it."""
+    await world.put((keys.SPEC_TYPE + name, RegisteredType(name=name, code=code)))
+
+
+async def put_resource(world: NodeInMemory, **fields: object) -> None:
+    """Store the resource `r` of the type `own`, without the process that loads the type."""
+    group = world.view.find(world.view.groups, "web") or await make_group(world)
+    spec = replace(ResourceSpec(id="r", name="r", type="own", group=group.id), **fields)
+    await world.put((keys.SPEC_RESOURCE + "r", spec))
+
+
+async def let_node_follow(world: NodeInMemory, root: Path, node: int = 1) -> None:
+    """Run the task of a node until all nodes that are up know the type `own` as it is registered."""
+    task = TypeReportTask(GivenContext(world.view, world.store, node=node, root=root), lambda: world.types)
+    task.wake.repeat()
+    async with asyncio.TaskGroup() as group:
+        running = group.create_task(task.run())
+        assert await wait_for(world, nodes_know_type("own"), LIMIT_S) == "done"
+        running.cancel()
+
+
+@pytest.fixture
+async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[NodeInMemory]:
+    monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
+    (tmp_path / "var/lib/quorate").mkdir(parents=True, exist_ok=True)
+    async with faces_world(tmp_path) as world:
+        await prepare(world)
+        yield world
+
+
+@pytest.mark.conformance("RT-01")
+async def test_type_that_is_registered_once_reaches_a_node_that_was_down(
+    cluster: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await run(cluster, register(CODE))
+    await let_node_follow(cluster, tmp_path)
+    await make_group(cluster)
+    await make_resource(cluster, "r", type="own")
+    assert not (await run(cluster, register(CODE))).changed
+
+    second = tmp_path / "second"
+    (second / "var/lib/quorate").mkdir(parents=True)
+    monkeypatch.setenv("QUORATE_ROOT", str(second))
+    cluster.types = InstalledTypes()
+    await cluster.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
+    assert nodes_know_type("own")(cluster.view) == "pending"
+    await let_node_follow(cluster, second, node=2)
+    versions = {"own": version_of(CODE.encode())}
+    assert [cluster.view.types[node].record for node in (1, 2)] == [TypesFact(versions=versions, received=versions)] * 2
+    assert list_types(cluster.view, cluster.types, "own").registered == versions
+
+
+@pytest.mark.conformance("RT-02")
+async def test_type_is_removed_only_without_resources_and_other_files_stay(
+    cluster: NodeInMemory, tmp_path: Path
+) -> None:
+    await put_type(cluster)
+    await let_node_follow(cluster, tmp_path)
+    await make_group(cluster)
+    removal = unregister()(cluster.view, new_change_context(cluster, "ben", ""))
+    await make_resource(cluster, "r", type="own")
+    assert not (await cluster.store.commit(removal.guards, removal.writes)).succeeded, "the resource came first"
+    assert await refused(cluster, unregister()) == {"type_in_use"}
+
+    await run(cluster, lambda view, change_context: delete_resource(view, "r", change_context))
+    await run(cluster, unregister())
+    (problem,) = await problems_of(cluster, make_resource(cluster, "r", type="own"))
+    assert problem.code == "type_outdated_here", "the node still has its copy"
+    await let_node_follow(cluster, tmp_path)
+    assert ("own" in cluster.types.names(), cluster.types.find("own")) == (False, None)
+    assert await refused(cluster, unregister()) == {"name_unknown"}
+
+    types_folder().mkdir(parents=True)
+    (types_folder() / "own.py").write_text("import nothing_like_this")
+    await put_type(cluster)
+    await let_node_follow(cluster, tmp_path)
+    assert cluster.view.types[1].record.unusable == {}, "the registered type counts, and not the node's own file"
+    await run(cluster, unregister())
+    await let_node_follow(cluster, tmp_path)
+    assert (types_folder() / "own.py").exists()
+
+
+@pytest.mark.parametrize(
+    ("name", "code", "problem"),
+    [
+        ("own", "class Own(:", "type_code_unusable"),
+        ("own", "import os; os._exit(0)", "type_code_unusable"),
+        ("../own", CODE, "type_name_form"),
+        ("Redis", CODE, "type_built_in"),
+        ("own", CODE + "#" * MAX_CODE_BYTES, "type_code_too_large"),
+    ],
+    ids=["syntax", "exit", "path", "built in", "size"],
+)
+async def test_bad_type_is_refused_and_changes_nothing(
+    cluster: NodeInMemory, name: str, code: str, problem: str
+) -> None:
+    assert await refused(cluster, register(code, name)) == {problem}
+
+
+async def test_type_is_refused_in_a_full_cluster_and_while_older_nodes_may_run(cluster: NodeInMemory) -> None:
+    await prepare(cluster, level=2)
+    for number in range(MAX_REGISTERED_TYPES):
+        await put_type(cluster, name=f"type{number}")
+    assert await refused(cluster, register(CODE)) == {"type_needs_level", "too_many_types"}
+
+
+async def test_new_version_is_refused_if_a_resource_cannot_use_it(cluster: NodeInMemory) -> None:
+    await put_type(cluster)
+    await put_resource(cluster, properties={"port": 80})
+    needs_fencing = CODE.replace('name="own"', 'name="own", handle_kinds=("unknown",)')
+    first, second = await problems_of(cluster, run(cluster, register(needs_fencing)))
+    assert (first.code, second.code) == ("type_does_not_fit", "type_does_not_fit")
+    assert "port" in first.what
+    assert "required_proof" in second.what
+
+
+async def test_previews_of_a_registration_and_of_a_restore_run_no_code(cluster: NodeInMemory, tmp_path: Path) -> None:
+    code = f"open({str(tmp_path / 'ran')!r}, 'w')"
+    with pytest.raises(PreviewOnly):
+        await execute(cluster, register(code), new_change_context(cluster, "ann", "", preview=True))
+    await put_type(cluster, code)
+    await put_resource(cluster)
+    archive = (await take_backup(cluster, "ann", "")).archive
+    await put_type(cluster, CODE)
+    answer = await restore(cluster, RestoreRequest(archive=archive, preview=True), "ann", "")
+    assert [(item.action, item.kind) for item in answer.items] == [("changed", "resource_type")]
+    assert [problem.code for problem in answer.problems] == ["type_not_loaded"]
+    assert not (tmp_path / "ran").exists()
+
+
+async def test_restore_brings_types_back_and_keeps_those_that_resources_use(cluster: NodeInMemory) -> None:
+    await put_resource(cluster)
+    before_registration = (await take_backup(cluster, "ann", "")).archive
+    await put_type(cluster)
+    archive = (await take_backup(cluster, "ann", "")).archive
+    await put_type(cluster, NEWER)
+    await put_type(cluster, name="later")
+    for backup in (archive, before_registration):
+        await restore(cluster, RestoreRequest(archive=backup), "ann", "")
+        assert {name: known.record.code for name, known in cluster.view.registered_types.items()} == {"own": CODE}
+
+
+async def test_node_that_cannot_use_the_registered_version_is_named(cluster: NodeInMemory, tmp_path: Path) -> None:
+    await put_type(cluster)
+    (tmp_path / "var/lib/quorate/types").touch()
+    await let_node_follow(cluster, tmp_path)
+    assert "its file cannot be written" in cluster.view.types[1].record.unusable["own"]
+    (problem,) = list_types(cluster.view, cluster.types, "").problems
+    assert (problem.code, problem.what[:16]) == ("type_unusable_there", "node1 cannot use")
+
+
+def test_file_is_written_only_for_new_code_and_stays_if_its_record_is_damaged(tmp_path: Path) -> None:
+    file = tmp_path / "types/own.py"
+    store_types(file.parent, {"own": RegisteredType(name="own", code=CODE)}, ())
+    first = file.stat().st_ino
+    store_types(file.parent, {"own": RegisteredType(name="own", code=CODE)}, ())
+    store_types(file.parent, {}, ("own",))
+    assert file.stat().st_ino == first
+    store_types(file.parent, {"own": RegisteredType(name="own", code=NEWER)}, ())
+    assert file.read_text() == NEWER
+
+
+def test_history_shows_versions_but_no_code_and_reverts_a_replacement(line: CommandLine, tmp_path: Path) -> None:
+    line.do(prepare(line.world))
+    line.do(put_type(line.world))
+    old, new = version_of(CODE.encode()), version_of(NEWER.encode())
+    line.do(line.world.put((keys.fact(1, "types"), TypesFact(received={"own": new}))))
+    (tmp_path / "own.py").write_text(NEWER)
+    assert line.run("type", "register", str(tmp_path / "own.py")) == "own: registered\n"
+    newest = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
+    shown = line.run("history", "show", newest, "--json")
+    assert json.loads(shown)["objects"][0]["fields"] == [{"field": "version", "before": old, "after": new}]
+    assert "WellBehaved" not in shown
+    line.run("history", "revert", newest)
+    assert line.world.view.registered_types["own"].record.code == CODE
+    assert line.run("type", "unregister", "own") == "own: unregistered\n"
+    line.run("history", "revert", json.loads(line.run("history", "list", "--json"))["changes"][0]["id"])
+    assert line.world.view.registered_types["own"].record.code == CODE
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "words"),
+    [("own", b"", "not the name of a Python file"), ("own.py", b"\xff", "UTF-8"), ("own.py", b"#" * 70_000, "64 KiB")],
+    ids=["ending", "binary", "size"],
+)
+def test_command_refuses_a_file_that_cannot_be_a_type(
+    line: CommandLine, tmp_path: Path, name: str, content: bytes, words: str
+) -> None:
+    (tmp_path / name).write_bytes(content)
+    assert words in line.run("type", "register", str(tmp_path / name), status=2)
