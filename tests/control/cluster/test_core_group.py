@@ -57,6 +57,15 @@ async def test_cluster_gets_its_address_in_a_core_group_that_should_be_online(wo
     assert not (await run(world, set_cluster(address="127.0.1.100"))).changed
 
 
+async def test_only_resources_of_the_core_group_are_core_resources(world: NodeInMemory) -> None:
+    await run(world, set_cluster(address="127.0.1.100"))
+    await make_group(world)
+    await make_resource(world, "site")
+    shown = list_properties(world, "resource", "").objects
+    found = {one.name: each.value for one in shown for each in one.properties if each.name == "core_resource"}
+    assert found == {"cluster-address": True, "site": False}
+
+
 async def test_core_group_takes_a_free_name_if_other_groups_have_its_usual_name(world: NodeInMemory) -> None:
     await make_group(world, "Cluster")
     await make_resource(world, "cluster-address", "Cluster")

@@ -37,9 +37,13 @@ def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
     Without a text, return the systemd units and OCF agents only as two forms of names.
     """
     names = types.search(text) if text else types.names()
-    registered = {name: view.registered_types[name].record.version for name in names if name in view.registered_types}
+    registered = {
+        name: known.record.version
+        for name, known in sorted(view.registered_types.items())
+        if text.casefold() in name.casefold()
+    }
     problems = version_problems(view, text) + [one for name in registered for one in unusable_problems(view, name)]
-    return TypeList(types=names, registered=registered, problems=tuple(problems))
+    return TypeList(types=tuple(dict.fromkeys((*names, *registered))), registered=registered, problems=tuple(problems))
 
 
 def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
