@@ -149,6 +149,7 @@ async def test_node_is_refused_by_every_route_as_soon_as_its_record_is_replaced(
     await refused_everywhere(network, network.client(folder, key_names.NODE, key_names.NODE_KEY))
 
 
+@pytest.mark.conformance("SL-06")
 async def test_revoked_user_is_refused_and_an_open_connection_ends(network: Network) -> None:
     await issue_client_certificate(network.world, network.root / "ann", "ann", "viewer")
     await issue_client_certificate(network.world, network.root / "bob", "bob", "administrator")

@@ -247,7 +247,7 @@ def _digest(preview: Preview) -> str:
 
 
 _NO_TIME: Final = AsOf(generation=0, revision=0, age_s=0.0, answered_by="")
-_VERBS: Final = {"POST": "create", "PATCH": "change", "DELETE": "delete"}
+_VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "delete"}
 
 
 def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:

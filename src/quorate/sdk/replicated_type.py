@@ -161,7 +161,7 @@ class ReplicatedType(ResourceType):
     async def rebuild(self, primary: Replica) -> None:
         """Replace the data of this replica by those of `primary`, and stand by.
 
-        Copy only the differences if that is possible. That can take hours: call `report_progress` now and then. If
+        Copy only the differences if that is possible. That can take hours: report new progress now and then. If
         `rebuild` is interrupted, the replica has no usable copy, also after a restart of the node. Never replace data
         with another identity, which may be the only copy of another database: raise `CannotComeOnlineHere`.
         """

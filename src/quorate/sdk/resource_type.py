@@ -1,7 +1,7 @@
 """The base class of resource types, and the context that each instance gets.
 
 Every method of a resource type is a coroutine that returns when its work is done. `online` returns when the resource is
-online. `online` can take any time, but it must call `report_progress` now and then. If `online` reports no progress for
+online. `online` can take any time, but it must call `report_progress` now and then. If `online` has no new report for
 longer than the pending timeout, the host cancels it and calls `terminate` (behaviours 04 §5).
 
 The host never calls two methods of one instance at the same time. Only `terminate` can be called at any time. Before

@@ -61,7 +61,7 @@ async def test_only_resources_of_the_core_group_are_core_resources(world: NodeIn
     await run(world, set_cluster(address="127.0.1.100"))
     await make_group(world)
     await make_resource(world, "site")
-    shown = list_properties(world, "resource", "").objects
+    shown = properties_of(world, "resource", "").objects
     found = {one.name: each.value for one in shown for each in one.properties if each.name == "core_resource"}
     assert found == {"cluster-address": True, "site": False}
 
