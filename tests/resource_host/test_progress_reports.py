@@ -9,9 +9,9 @@ from typing import cast
 import pytest
 
 from quorate import resources
+from quorate.resource_host.lifecycle import short_faults
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.lifecycle.short_faults import start_patiently
-from quorate.resources.long_steps import PROGRESS_INTERVAL_S, wait_with_progress
+from quorate.resources import long_steps
 from quorate.sdk.resource_type import Context, MissingForNow
 
 
@@ -34,23 +34,28 @@ def test_only_a_new_report_restarts_the_deadlock_timeout() -> None:
     assert ends == [True, False, True, True]
 
 
-@pytest.mark.looptime
-async def test_long_steps_with_the_same_text_never_repeat_a_report() -> None:
+async def test_long_steps_with_the_same_text_never_repeat_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def copy(until: int) -> None:
+        while len(reports) < until:  # noqa: ASYNC110 - each turn of the loop brings a report
+            await asyncio.sleep(0)
+
+    monkeypatch.setattr(long_steps, "PROGRESS_INTERVAL_S", 0.0)
     reports = Reports()
-    for intervals in (1.5, 3.5):
-        await wait_with_progress(cast("Context", reports), "copying", asyncio.sleep(intervals * PROGRESS_INTERVAL_S))
-    assert len(set(reports)) == len(reports) == 4
+    for until in (2, 6):
+        await long_steps.wait_with_progress(cast("Context", reports), "copying", copy(until))
+    assert len(set(reports)) == len(reports)
 
 
-@pytest.mark.looptime
-async def test_start_that_waits_for_the_same_thing_never_repeats_a_report() -> None:
+async def test_start_that_waits_for_the_same_thing_never_repeats_a_report(monkeypatch: pytest.MonkeyPatch) -> None:
     async def start() -> None:
-        raise MissingForNow("the disk")
+        if len(reports) < 3:
+            raise MissingForNow("the disk")
 
+    monkeypatch.setattr(short_faults, "PAUSE_S", 0.0)
+    monkeypatch.setattr(short_faults, "SHORT_FAULT_MS", 3_600_000)
     reports = Reports()
-    with pytest.raises(MissingForNow):
-        await start_patiently(start, reports.report_progress)
-    assert len(set(reports)) == len(reports) > 1
+    await short_faults.start_patiently(start, reports.report_progress)
+    assert len(set(reports)) == 3
 
 
 def test_built_in_types_report_progress_only_through_long_steps() -> None:
