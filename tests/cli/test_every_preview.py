@@ -14,6 +14,7 @@ from quorate.model.base import Value
 from quorate.model.drills import Drill
 from quorate.model.incident import Incident
 from quorate.model.membership import MemberRecord, SuspicionRecord
+from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.sessions import SignedIn
 from quorate.model.topology import AdapterFact, AdaptersFact
 from quorate.model.users import UserCertificate
@@ -116,6 +117,8 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "set group/web priority=100 node/node1 description=x": (),
     "apply -f CONFIGURATION": ("group web: more comes online on node1",),
     "token revoke TOKEN": (),
+    "type register TYPE": (),
+    "type unregister own": (),
     "history revert REVISION": (),
     "incident note 55 text": (),
     "operation cancel OPERATION": ("group spare stays on node2: root cancelled the move",),
@@ -146,6 +149,7 @@ async def arrange(world: NodeInMemory) -> None:
     await world.put((f"{keys.DRILL}d", Drill(id="d", kind="drain", node=2, requested_s=1.0)))
     incident = Incident(id="55", cause="node_lost", node=2, sentence="node2 failed", began_s=1.0, duration_ms=900)
     await world.put((f"{keys.INCIDENT}55", incident))
+    await world.put((f"{keys.SPEC_TYPE}own", RegisteredType(name="own", code="")))
     for group, node in (("web", 1), ("idle", 1), ("spare", 2), ("far", 3)):
         await world.assign(group, node, cause="created")
         await world.report_desired_states(group)
@@ -186,7 +190,9 @@ def make(line: CommandLine) -> dict[str, list[str]]:
     configuration.write_text(CONFIGURATION)
     tree = line.root / "tree.json"
     tree.write_text(line.run("fault-domain", "export").replace("east", "west"))
+    (line.root / "own.py").touch()
     return {
+        "TYPE": [str(line.root / "own.py")],
         "TREE": [str(tree)],
         "PASSWORD": [str(password)],
         "CONFIGURATION": [str(configuration)],

@@ -45,9 +45,9 @@ def raises_unreadable_text(_: Faulty) -> None:
 
 
 def reports_without_end(of: Faulty) -> None:
-    for _ in range(20_000):
+    for step in range(20_000):
         of.context.log("again")
-        of.context.report_progress("again")
+        of.context.report_progress("again", step)
 
 
 def reports_numbers(of: Faulty) -> None:

@@ -56,7 +56,7 @@ def show_type(session: Session, name: str) -> None:
 @click.argument("file", metavar="FILE")
 @changes
 def register_type(session: Session, file: str) -> None:
-    r"""Register a resource type for all nodes, or replace it by a new version.
+    r"""Register a resource type for all nodes, or replace its code.
 
     FILE is a Python file with the name of the type. Its code runs as root on every node. The command returns when all
     nodes that are up have the type. Other nodes get it when they start or join. A running resource uses a new version
