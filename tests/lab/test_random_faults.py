@@ -300,12 +300,14 @@ def watched(lab: Lab, group: Group) -> Iterator[None]:
             options += ("--limit-ms", "1000", "--query", INSERT)
         stack.callback(check_answers, lab, group)
         stack.enter_context(probing(lab, f"{group.address}:{group.port}", record(lab, group), options))
-        if group.is_main_process is not None:
-            watch = ProcessWatch(lab, group.is_main_process, pause_s=0.1)
-            stack.callback(lambda: check_one_owner([f"{group.name}: {both}" for both in watch.active_on_two_nodes]))
-            stack.enter_context(watch.running())
+        if group.is_main_process is None:
+            yield
+            return
+        watch = ProcessWatch(lab, group.is_main_process, pause_s=0.1)
+        stack.callback(lambda: check_one_owner([f"{group.name}: {both}" for both in watch.active_on_two_nodes]))
+        stack.enter_context(watch.running())
         yield
-        assert group.is_main_process is None or watch.has_seen_group, "the watch does not know the process"
+        assert watch.has_seen_group, "the watch does not know the process"
 
 
 def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: Machines) -> None:

@@ -130,10 +130,14 @@ def error_text(done: subprocess.CompletedProcess[str]) -> str:
 
 
 def start(backend: Backend, machine: Machine, words: Sequence[str], log: Path) -> None:
-    """Start a command on the machine without a terminal, and do not wait for its end. Its output goes to `log`."""
+    """Start a command on the machine without a terminal, and do not wait for its end. Its output goes to `log`.
+
+    The first process of the machine becomes its parent. With a parent outside, each power loss would have to wait until
+    the first process of this computer has read the exit status, which takes seconds in some containers.
+    """
     with log.open("ab") as file:
         subprocess.Popen(  # the program ends with its machine; no process waits for its end
-            ["setsid", "--fork", *backend.command(machine, words)],
+            backend.command(machine, ("setsid", "--fork", *words)),
             env=backend.environment(machine),
             stdin=subprocess.DEVNULL,
             stdout=file,
