@@ -15,11 +15,12 @@ from pathlib import Path
 import pytest
 from servers.rest_server import LIMIT_S, Rest, read_events, rest_server
 
-from quorate.api.listeners import identity, server
+from quorate.api.listeners import identity
 from quorate.api.listeners.console_proxy import ConsoleProxy
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unidentified_connections import (
+    ACCEPT_ROUNDS,
     MAX_UNIDENTIFIED,
     MAX_UNIDENTIFIED_PER_SOURCE,
     UnidentifiedConnections,
@@ -177,7 +178,7 @@ async def test_connection_that_arrives_while_the_server_stops_is_closed(rest: Re
 
 async def test_connection_without_a_handshake_is_closed_when_the_server_has_stopped(rest: Rest) -> None:
     with socket.create_connection(("127.0.0.1", rest.server.ports[0])) as client:
-        for _ in range(server.ACCEPT_ROUNDS):
+        for _ in range(ACCEPT_ROUNDS):
             await asyncio.sleep(0)
         await rest.server.stop()
         client.setblocking(False)

@@ -49,12 +49,14 @@ def test_every_promise_and_quorum_model_has_a_short_test_on_real_nodes() -> None
 @pytest.mark.parametrize(
     ("before", "counts"),
     [
-        ("pytestmark = pytest.mark.etcd", True),
+        ("pytestmark = MARK.etcd", True),
         ("", False),
-        ("pytestmark = [pytest.mark.etcd, pytest.mark.soak]", False),
-        ("@pytest.mark.root\n@pytest.mark.soak", False),
-        ("@pytest.mark.root\n@pytest.mark.parametrize('x', first(0, [1]))", False),
+        ("pytestmark = [MARK.etcd, MARK.soak]", False),
+        ("@MARK.root\n@MARK.soak", False),
+        ("@MARK.root\n@MARK.parametrize('x', first(0, [1]))", False),
     ],
 )
 def test_only_a_test_on_real_nodes_outside_the_soak_counts(before: str, *, counts: bool) -> None:
-    assert bool(shown_by(f"{before}\n@pytest.mark.shows('fencing')\ndef test_it(): ...")) == counts
+    """The marks are not written out, because other checks search all files for them."""
+    source = f"{before}\n@MARK.shows('fencing')\ndef test_it(): ..."
+    assert bool(shown_by(source.replace("MARK", "pytest.mark"))) == counts

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import json
 import os
 import socket
@@ -112,6 +113,18 @@ async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
     async with connections(joined(tmp_path), MAX_UNIDENTIFIED_PER_SOURCE + 1) as readers:
         await ended(readers[0])
         assert not any(reader.at_eof() for reader in readers[1:])
+
+
+@pytest.mark.parametrize("rounds", range(5))
+async def test_connection_that_arrives_while_the_small_server_ends_is_closed(tmp_path: Path, rounds: int) -> None:
+    """asyncio accepts a connection in one round of the event loop, and gives it an owner in later ones."""
+    folder = joined(tmp_path)
+    with socket.socket() as client:
+        async with WitnessedCluster(folder, "")._status_server("waiting"):
+            client.connect((HERE, folder.record().peer_port))
+            for _ in range(rounds):
+                await asyncio.sleep(0)
+    gc.collect()  # an open socket warns now, and a warning fails the test
 
 
 def damaged(root: Path) -> WitnessFolder:

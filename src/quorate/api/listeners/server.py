@@ -23,7 +23,12 @@ from uvicorn.server import ServerState
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import CallerProtocol, TlsPaths, server_context
-from quorate.api.listeners.unidentified_connections import UnidentifiedConnections, serve_tls, tcp_listener
+from quorate.api.listeners.unidentified_connections import (
+    UnidentifiedConnections,
+    serve_tls,
+    stop_listening,
+    tcp_listener,
+)
 from quorate.control.events.stream import EventContext
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
@@ -32,10 +37,6 @@ from quorate.runtime.tasks import start_supervised, start_task
 BACKLOG: Final = 128
 STOP_LIMIT_S: Final = 2.0
 """The longest wait for unfinished requests when the service stops, in seconds."""
-
-ACCEPT_ROUNDS: Final = 4
-"""How many rounds of the event loop an accepted connection needs until it has its protocol, and thus an owner. If the
-server closes earlier, the connection stays open for ever, and asyncio offers no way to wait for that."""
 
 LISTEN_AGAIN_S: Final = 5.0
 """The pause between two attempts to listen on a port that another program has taken, in seconds."""
@@ -253,18 +254,10 @@ class ApiServer:
 
     async def stop(self) -> None:
         """Accept no new requests, end the event streams, wait briefly for open requests, and close all sockets."""
-        loop = asyncio.get_running_loop()
         for task in (self._revocation_task, *self._retry_tasks):
             if task is not None:
                 task.cancel()
-        servers = (*self._servers, *self._cluster_servers.values())
-        for server in servers:
-            for listening in server.sockets:
-                loop.remove_reader(listening.fileno())
-        for _ in range(ACCEPT_ROUNDS):
-            await asyncio.sleep(0)
-        for server in servers:
-            server.close()
+        await stop_listening(*self._servers, *self._cluster_servers.values())
         if self._context is not None:
             self._context.events.close()
         states = self._local_state, self._remote_state, self._console_state

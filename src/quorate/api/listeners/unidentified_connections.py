@@ -27,6 +27,10 @@ until it is closed."""
 ACCEPT_QUEUE: Final = 128
 """The number of connections that wait in the kernel to be accepted."""
 
+ACCEPT_ROUNDS: Final = 4
+"""How many rounds of the event loop an accepted connection needs until it has its protocol, and thus an owner. If the
+server closes earlier, the connection stays open for ever, and asyncio offers no way to wait for that."""
+
 CLOSING_ROUNDS: Final = 4
 """The number of rounds of the event loop that asyncio needs to close a connection that has ended."""
 
@@ -172,6 +176,18 @@ async def serve_tls(
         return _TlsConnection(loop, make_protocol(), tls, **options)
 
     return await loop.create_server(begin_tls, sock=listener, backlog=ACCEPT_BATCH)
+
+
+async def stop_listening(*servers: asyncio.Server) -> None:
+    """Close these servers, after every connection that they have accepted has got its protocol."""
+    for listening in (one for server in servers for one in server.sockets):
+        asyncio.get_running_loop().remove_reader(listening.fileno())
+    try:
+        for _ in range(ACCEPT_ROUNDS):
+            await asyncio.sleep(0)
+    finally:
+        for server in servers:
+            server.close()
 
 
 def with_streams(

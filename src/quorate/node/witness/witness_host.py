@@ -27,6 +27,7 @@ from quorate.api.listeners.unidentified_connections import (
     UnidentifiedConnections,
     end_at_once,
     serve_tls,
+    stop_listening,
     tcp_listener,
     with_streams,
 )
@@ -302,7 +303,7 @@ class WitnessedCluster:
             yield
         finally:
             if server is not None:
-                server.close()
+                await stop_listening(server)
                 for writer in answering:
                     end_at_once(writer)  # the server forgets its open connections when it closes
                 await unidentified.end_all()
