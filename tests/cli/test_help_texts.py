@@ -30,7 +30,7 @@ def test_every_command_has_an_example_that_it_accepts(path: str) -> None:
     assert examples
     for example in examples:
         assert example.startswith(path)
-        COMMANDS[path].make_context(path, shlex.split(example.removeprefix(path)))
+        COMMANDS[path].make_context(path, shlex.split(example.removeprefix(path).partition(" | ")[0]))
 
 
 def test_every_command_that_a_help_text_names_exists() -> None:

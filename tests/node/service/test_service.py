@@ -12,11 +12,12 @@ from quorate.adapters import pki
 from quorate.control.queries.status import cluster_status
 from quorate.files.growing_logs import MAX_LOG_BYTES
 from quorate.model import keys
-from quorate.model.base import encode
+from quorate.model.base import encode, replace
 from quorate.model.problems import warning
-from quorate.model.records import Change, Position
+from quorate.model.records import Change, Position, WatchBatch
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import AUTHORITY_WARN_DAYS
+from quorate.node.log import log
 from quorate.node.service.service import Service
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.wire.sentinel_channel import QUORUM_STORAGE
@@ -66,3 +67,24 @@ async def test_status_shows_problems_with_the_certificates_of_authorities_and_wi
     shown = {problem.code for problem in cluster_status(service._api._api).problems}
     assert {"authorities_expire", "witness_certificate_expires"} <= shown
     await service.context.etcd_client.aclose()
+
+
+@pytest.mark.conformance("SL-04")
+async def test_running_service_uses_a_changed_log_level_of_the_cluster(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    service, written = create_service(tmp_path), list[bool]()
+    context, (react, _) = service.context, service._replication._listeners
+    nodes = [Change(f"{keys.SPEC_NODE}{node.node}", encode(node), 1) for node in context.replica.nodes]
+    async with asyncio.timeout(LIMIT_S), asyncio.TaskGroup() as tasks:
+        service._run_loop.start(tasks, service._hosts, service._background.checkpoints)
+        for revision, level in enumerate((4, context.replica.cluster.log_level), 2):
+            change = Change(keys.SPEC_CLUSTER, encode(replace(context.replica.cluster, log_level=level)), revision)
+            batch = WatchBatch(Position(1, revision), (*nodes, change))
+            context.view.apply(batch.position, batch.changes)
+            react(batch)
+            log.debug("a detail")
+            written.append("a detail" in capsys.readouterr().err)
+        service._run_loop.cancel()
+    await context.etcd_client.aclose()
+    assert written == [True, False]

@@ -21,6 +21,7 @@ from quorate.api.listeners.unidentified_connections import (
     UnidentifiedConnections,
     end_at_once,
     serve_tls,
+    stop_listening,
     tcp_listener,
     with_streams,
 )
@@ -83,8 +84,7 @@ class ConsoleProxy:
 
     async def stop(self) -> None:
         """Close all listeners and connections."""
-        for server in self._servers.values():
-            server.close()
+        await stop_listening(*self._servers.values())
         for task in tuple(self._connections):
             task.cancel()
         if self._connections:
