@@ -154,7 +154,7 @@ CASES: Final = {
     "ocf-replicated:": Case(
         member="heartbeat:redis",
         properties={"config": f"{REDIS_FOLDER}/redis.conf"},
-        # With an append-only file, Redis did not start again after a power loss during writes.
+        # A power loss can leave zeros in an append-only file. The agent does not remove them, so Redis would not start.
         preparation=REDIS_FOR_AGENT.replace("appendonly yes", "appendonly no"),
         clients=_redis_clients(REDIS),
     ),

@@ -42,12 +42,24 @@ HAS_SNAPSHOT: Final = 'test -e "$1/dump.rdb"'
 WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
 """The settings because of which Redis can refuse changes."""
 FOREIGN_FILES, NO_TLS, NOT_SECURED = 3, 4, 5
+CUT_ZEROS: Final = """for file in appendonlydir/*.incr.aof; do
+  while [ -s "$file" ]; do
+    zeros=$(tail -c 16384 "$file" | od -An -v -tu1 -w1 | awk '{ n = $1 ? 0 : n + 1 } END { print n }')
+    [ "$zeros" -gt 0 ] || break
+    truncate -s "-$zeros" "$file" || exit
+  done
+done"""
+"""Removes the zeros that a power loss can leave at the end of the append-only file. Redis would never start with them.
+
+No complete command ends with a zero, and Redis itself drops a last command that is not complete.
+"""
 PREPARE: Final = f"""redis-cli --tls --version >/dev/null; [ $? != 1 ] || exit {NO_TLS}
 mkdir -p -m 700 "$1" && cd "$1" || exit
 if [ ! -e appendonlydir ]; then
   if [ -n "$(ls -A -I {SECURED})" ]; then exit {FOREIGN_FILES}; fi
   touch {SECURED} && sync . || exit
 fi
+{CUT_ZEROS}
 [ -e {SECURED} ] || exit {NOT_SECURED}"""
 START: Final = """cd "$1" || exit
 printf '%s\\n' "$CONFIGURATION" | redis-server - 2>&1 | sed -uE "$2" &"""
