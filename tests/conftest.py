@@ -43,10 +43,12 @@ pytest_plugins = [
 ]
 
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+_RUN = int(os.environ.get("QUORATE_TEST_RUN", "0"))
+"""`./test` runs tests with and without real nodes at the same time."""
 _CHECKOUT = 100 + zlib.crc32(str(Path(__file__).parent).encode()) % 100
 """Tests of two checkouts can run at the same time."""
 # Always set it: a worker inherits the value of the process that started it.
-os.environ["QUORATE_LAB_BLOCK"] = f"127.{_CHECKOUT}.{_WORKER}"
+os.environ["QUORATE_LAB_BLOCK"] = f"127.{_CHECKOUT}.{100 * _RUN + _WORKER}"
 
 _ORDER_SEED = os.environ.setdefault("QUORATE_TEST_ORDER", str(random.randrange(10**6)))
 """Decides the order of the tests without real nodes. Workers inherit it, because all must have the same order."""

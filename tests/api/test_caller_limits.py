@@ -132,6 +132,7 @@ async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: 
         assert (await root.post("/v1/groups/web/online")).is_success
 
 
+@pytest.mark.no_cover
 async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_busy(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:

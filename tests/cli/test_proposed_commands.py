@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import click
+import pytest
 
 import quorate
 from quorate.cli.main import main
@@ -47,6 +48,7 @@ def fault(words: list[str]) -> str:
     return ""
 
 
+@pytest.mark.no_cover
 def test_every_command_that_a_message_proposes_exists() -> None:
     found = {
         (path, match[1].split(". ")[0].strip(". }")) for path, text in messages() for match in PROPOSED.finditer(text)

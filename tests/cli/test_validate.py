@@ -28,7 +28,7 @@ def test_machine_that_does_not_answer_fails_the_validation_and_is_named(tmp_path
         "--html",
         str(page),
         "--storage",
-        "/nowhere",
+        str(tmp_path / "missing"),
     )
     result = CliRunner().invoke(main, (*words, "--json"), env={"QUORATE_ROOT": str(tmp_path)})
     report = json.loads(result.stdout)

@@ -82,7 +82,10 @@ def until_named(cluster: Cluster, code: str, named: str) -> None:
 
 def until_healthy(cluster: Cluster) -> None:
     """Wait until the status shows no problem."""
-    until("the status is clean", lambda: not problems(cluster), LIMIT_S)
+    with contextlib.suppress(AssertionError):
+        until("the status is clean", lambda: not problems(cluster), LIMIT_S)
+        return
+    assert problems(cluster) == {}
 
 
 def until_all_vote(cluster: Cluster) -> None:

@@ -38,7 +38,7 @@ def test_open_socket_fails_the_test_that_left_it_and_no_later_test(tmp_path: Pat
     words = (sys.executable, "-m", "pytest", "-p", "leaks", "-W", "error", "-rfE", "--tb=no")
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     printed = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False).stdout
-    assert {line.split(" - ")[0] for line in printed.splitlines() if "::" in line} == {
+    assert {line.split(" - ")[0] for line in printed.splitlines() if line.startswith(("ERROR", "FAILED"))} == {
         "ERROR test_it.py::test_leaks",
         "ERROR test_it.py::test_fixture_leaks",
         "FAILED test_it.py::test_fails_and_leaks",

@@ -48,5 +48,6 @@ def test_same_seed_gives_the_same_run_in_every_process() -> None:
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("seed", range(2))
+@pytest.mark.no_cover
 def test_every_guarantee_holds_if_the_wall_clocks_of_the_nodes_are_hours_apart(seed: int) -> None:
     assert not run(replace(draw(seed), wall_step_s=7200.0)).problem

@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 ROOT: Final = Path(__file__).parents[2]
 TEST_EQUIPMENT: Final = ("sdk/testing.py",)
 """Made for the tests of users."""
@@ -84,6 +86,7 @@ def definitions(tree: ast.Module) -> Iterator[str]:
                 pass
 
 
+@pytest.mark.no_cover
 def test_everything_in_the_product_is_used_outside_tests() -> None:
     trees = {path: ast.parse(path.read_text()) for path in (ROOT / "src").rglob("*.py")}
     read = {word for tree in trees.values() for word in words(tree)} | CALLED_BY_OTHERS

@@ -82,6 +82,7 @@ def test_no_code_has_two_messages() -> None:
     assert [code for code, times in codes.items() if times > 1] == []
 
 
+@pytest.mark.no_cover
 def test_every_message_is_used() -> None:
     used = {node.value for _, call in reported() for node in ast.walk(call) if isinstance(node, ast.Constant)}
     assert [code for area in AREAS.values() for code in area if code not in used] == []
@@ -124,6 +125,7 @@ def codes_of(function: ast.AST, given: ast.expr) -> set[str]:
     return found
 
 
+@pytest.mark.no_cover
 def test_reasons_of_the_source_are_those_of_the_catalogue() -> None:
     given = (
         codes_of(function, keyword.value)

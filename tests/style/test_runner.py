@@ -52,7 +52,6 @@ def run_tests(root: Path, failure: str, *, folder: str = "lab", other_file: str 
     (root / "tests/test_other.py").write_text(other_file)
     (root / "pytest.ini").write_text("[pytest]\nmarkers =\n  etcd\n  conformance\n")
     run = Run(root, root)
-    run.stalls.touch()
     run.tests("tests", (), environment={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})  # plugins need seconds to load
     run.check_promises()
     run.say_totals()

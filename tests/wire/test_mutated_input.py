@@ -360,6 +360,7 @@ def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int
         read(name, mutated(chance.choice(PARSERS[name].samples), chance))
 
 
+@pytest.mark.no_cover
 @pytest.mark.parametrize("name", PARSERS)
 def test_longest_input_needs_little_time_of_the_processor(name: str) -> None:
     for sample in PARSERS[name].samples:

@@ -12,7 +12,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
@@ -22,7 +23,7 @@ from in_soak import SEED_VARIABLE
 
 from quorate.runtime.clock import boot_time_s
 from runner import branch_coverage, soak
-from runner.run import Run, say
+from runner.run import Run
 from runner.stalls import measuring_stalls
 
 ROOT: Final = Path(__file__).parents[3]
@@ -62,9 +63,11 @@ def main(*, fast: bool, in_soak: bool, stale: bool, only_list: bool, seed: int |
         if in_soak:
             for name in dict.fromkeys(names or parts):
                 _run_part(run, name, parts[name], random.randrange(10**6, 10**9) if seed is None else seed)
+        elif fast:
+            with _in_background(run, _check_source):
+                _run_fast_tests(run)
         else:
-            _check_source(run)
-            _run_fast_tests(run) if fast else _run_all_tests(run)
+            _run_all_tests(run)
         run.say_totals()
     sys.exit(bool(run.with_result("failed")))
 
@@ -75,6 +78,21 @@ def _new_run() -> Iterator[Run]:
         run = Run(ROOT, Path(scratch))
         with measuring_stalls(run.stalls):
             yield run
+
+
+@contextlib.contextmanager
+def _in_background(run: Run, work: Callable[[Run], None]) -> Iterator[None]:
+    """Do this work while the block runs. Then show its output, and count its checks and tests."""
+    with tempfile.TemporaryDirectory(prefix="quorate-test-") as scratch:
+        path = Path(scratch) / "output"
+        with path.open("a") as output, ThreadPoolExecutor() as pool:
+            other = Run(ROOT, Path(scratch), output)
+            done = pool.submit(work, other)
+            yield
+            run.say("\n== waiting for what has run at the same time")
+            done.result()
+        run.say(path.read_text().rstrip())
+    run.include(other)
 
 
 def _check_source(run: Run) -> None:
@@ -95,21 +113,30 @@ def _run_fast_tests(run: Run) -> None:
 
 
 def _run_all_tests(run: Run) -> None:
-    _run_tests_without_nodes(run)
-    run.check("coverage", f"{COVERAGE.relative_to(ROOT)}/without-nodes.txt lists the missing lines", _coverage_problems)
-    # Real nodes have the machine to themselves, because they keep their time limits only if they get a processor.
-    options = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
-    run.tests("tests with real etcd, namespaces and nodes", options, _files_with_root_or_etcd(), as_root=True)
+    with _in_background(run, _run_tests_without_nodes):  # real nodes wait for a third of their time
+        _check_source(run)
+        options = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
+        run.tests("tests with real etcd, namespaces and nodes", options, _files_with_root_or_etcd(), as_root=True)
     run.check_promises()
     run.check("behaviours", "a test of each of these must pass in this run", lambda: _behaviours_without_pass(run))
 
 
 def _run_tests_without_nodes(run: Run) -> None:
     shutil.rmtree(COVERAGE, ignore_errors=True)
-    COVERAGE.mkdir(parents=True)
-    options = ("-n", "2", *ANY_ORDER, "-m", "not root and not etcd and not soak", "--cov", "--cov-report=")
-    run.tests("tests without root and etcd", options, environment={"COVERAGE_FILE": str(WITHOUT_NODES)})
+    WITHOUT_NODES.mkdir(parents=True)
+    options = (
+        "-n",
+        "2",
+        *ANY_ORDER,
+        "-m",
+        "not root and not etcd and not soak",
+    )
+    variables = {"COVERAGE_FILE": str(WITHOUT_NODES / "worker"), "QUORATE_TEST_RUN": "1"}
+    run.tests("tests without root and etcd", options, environment=variables, plugins=("runner.measuring",))
     (COVERAGE / "commit").write_text(_commit())
+    run.check_promises()
+    advice = f"{COVERAGE.relative_to(ROOT)}/without-nodes.txt lists the lines that no test has reached"
+    run.check("coverage", advice, lambda: _coverage_problems(run))
 
 
 def _files_with_root_or_etcd() -> list[str]:
@@ -118,14 +145,14 @@ def _files_with_root_or_etcd() -> list[str]:
     return [str(file.relative_to(ROOT)) for file in files if re.search(r"mark\.(root|etcd)", file.read_text())]
 
 
-def _coverage_problems() -> str:
-    if not WITHOUT_NODES.exists():
+def _coverage_problems(run: Run) -> str:
+    if not any(WITHOUT_NODES.iterdir()):
         return "the tests have measured nothing"
-    figures = branch_coverage.measured(ROOT, [WITHOUT_NODES], COVERAGE / "without-nodes.txt")
+    figures = branch_coverage.measured(ROOT, [*WITHOUT_NODES.iterdir()], COVERAGE / "without-nodes.txt")
     floors = branch_coverage.read_floors(ROOT)
-    say(f"   {'package':<14} lines and branches   floor")
+    run.say(f"   {'package':<14} lines and branches   floor")
     for package, figure in figures.items():
-        say(f"   {package:<14} {figure:16.1f} % {floors.get(package, 0):5.1f} %")
+        run.say(f"   {package:<14} {figure:16.1f} % {floors.get(package, 0):5.1f} %")
     return "\n".join(branch_coverage.problems(figures, floors))
 
 
@@ -138,7 +165,7 @@ def _behaviours_without_pass(run: Run) -> str:
 def _list_parts(parts: dict[str, soak.Part]) -> None:
     for name, last in soak.last_runs(parts, soak.read_record(ROOT)).items():
         result = f"{last.result} on {last.date[:10]} at {last.commit}, in {last.seconds} s" if last else "has never run"
-        say(f"{name:<18} {result}\n{'':<18} {parts[name].about}")
+        print(f"{name:<18} {result}\n{'':<18} {parts[name].about}")
 
 
 def _run_part(whole: Run, name: str, part: soak.Part, seed: int) -> None:
@@ -174,7 +201,7 @@ def _run_part(whole: Run, name: str, part: soak.Part, seed: int) -> None:
     whole.include(run)
     if soak.recorded_behaviours(soak.read_parts(ROOT), soak.read_record(ROOT)) != before:
         whole.check_program("list of behaviours", "run: scripts/conformance", str(ROOT / "scripts/conformance"))
-    say(f"\nPart {name} has {entry.result} in {entry.seconds} s. Commit {soak.RECORD}, and the pages that changed.")
+    run.say(f"\nPart {name} has {entry.result} in {entry.seconds} s. Commit {soak.RECORD}, and the pages that changed.")
 
 
 def _settings(part: soak.Part, seed: int) -> tuple[tuple[str, ...], dict[str, str]]:
@@ -191,13 +218,13 @@ def _measure_with_real_nodes(run: Run, heading: str, options: tuple[str, ...], v
     with tempfile.TemporaryDirectory(prefix="quorate-coverage-") as folder:
         Path(folder).chmod(0o777)  # some processes of a node give up root
         run.tests(heading, options, _files_with_root_or_etcd(), environment={**variables, FOLDER: folder}, as_root=True)
-        alone = branch_coverage.measured(ROOT, [WITHOUT_NODES], COVERAGE / "without-nodes.txt")
-        data = [WITHOUT_NODES, *Path(folder).iterdir()]
+        alone = branch_coverage.measured(ROOT, [*WITHOUT_NODES.iterdir()], COVERAGE / "without-nodes.txt")
+        data = [*WITHOUT_NODES.iterdir(), *Path(folder).iterdir()]
         together = branch_coverage.measured(ROOT, data, COVERAGE / "with-nodes.txt")
-    say(f"\n   {'package':<14} without real nodes   with them")
+    run.say(f"\n   {'package':<14} without real nodes   with them")
     for package, figure in together.items():
-        say(f"   {package:<14} {alone[package]:16.1f} % {figure:9.1f} %")
-    say(f"   {COVERAGE.relative_to(ROOT)}/with-nodes.txt lists the lines that no test has reached.")
+        run.say(f"   {package:<14} {alone[package]:16.1f} % {figure:9.1f} %")
+    run.say(f"   {COVERAGE.relative_to(ROOT)}/with-nodes.txt lists the lines that no test has reached.")
 
 
 def _commit() -> str:

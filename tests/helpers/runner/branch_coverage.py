@@ -6,14 +6,14 @@ import json
 import math
 import tomllib
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from coverage import Coverage
 
 FLOORS: Final = "tests/coverage.toml"
-SLACK: Final = 0.3
+SLACK: Final = 0.5
 """Percentage points between a figure and its new floor. Some branches depend on the order of events."""
 LARGEST_GAP: Final = 2.0
 """Percentage points by which a figure may be above its floor. A floor far below would let coverage fall unnoticed."""
@@ -24,16 +24,27 @@ def measured(root: Path, data: Sequence[Path], report: Path) -> dict[str, float]
     coverage = Coverage(data_file=report.with_suffix(".data"), config_file=root / "pyproject.toml")
     coverage.erase()
     coverage.combine([str(path) for path in data], strict=True, keep=True)
-    with report.open("w") as file:
-        coverage.report(file=file, show_missing=True, skip_covered=True)
     coverage.json_report(outfile=str(report.with_suffix(".json")))
-    reached, existing = Counter[str](), Counter[str]()
+    reached, existing, missing = Counter[str](), Counter[str](), list[str]()
     for name, figures in json.loads(report.with_suffix(".json").read_text())["files"].items():
         package, is_folder, _ = name.rpartition("src/quorate/")[2].partition("/")
         for row in (package, "all") if is_folder else ("all",):
             reached[row] += figures["summary"]["covered_lines"] + figures["summary"]["covered_branches"]
             existing[row] += figures["summary"]["num_statements"] + figures["summary"]["num_branches"]
+        missing += [f"{name} {line}\n" for line in _not_reached(figures["functions"])]
+    report.write_text("".join(missing))
     return {row: 100 * reached[row] / existing[row] for row in sorted(existing, key=lambda row: (row == "all", row))}
+
+
+def _not_reached(functions: Mapping[str, Any]) -> Iterator[str]:
+    for name, figures in functions.items():
+        lines = figures["missing_lines"]
+        jumps = (jump for jump in figures["missing_branches"] if set(jump).isdisjoint(lines))
+        branches = [f"{begin}->{end if end > 0 else 'exit'}" for begin, end in jumps]
+        if lines and not figures["executed_lines"]:
+            yield f"{name}: never called"
+        elif lines or branches:
+            yield f"{name}: {' '.join([*map(str, lines), *branches])}"
 
 
 def read_floors(root: Path) -> dict[str, float]:

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, TextIO
 
 from promises import FINDINGS
 
@@ -15,26 +15,32 @@ from quorate.runtime.clock import boot_time_s
 from runner.outcomes import Outcome, Result, read_outcomes
 from runner.stalls import Stall, read_stalls
 
-PYTEST: Final = (sys.executable, "-m", "pytest", "-q", "-rfE", "--tb=short", "-p", "runner.outcomes")
+PYTEST: Final = (sys.executable, "-m", "pytest", "-q", "-rfE", "--tb=short")
+NICENESS: Final = 5
+"""Tests in the background give way to real nodes, but still get a quarter of a processor beside a busy program."""
 _ADVICE: Final = "read the first failure, and find its cause; run this test alone: .venv/bin/python -m pytest TEST"
 
 
-def say(text: str = "") -> None:
-    print(text, flush=True)
-
-
 class Run:
-    """Runs programs in the folder `root`, and keeps its own files in `scratch`."""
+    """Runs programs in the folder `root`, and keeps its own files in `scratch`.
 
-    def __init__(self, root: Path, scratch: Path) -> None:
+    A run in the `background` writes into that file, and its tests have a lower priority.
+    """
+
+    def __init__(self, root: Path, scratch: Path, background: TextIO | None = None) -> None:
         self.root = root
+        self._background = background
         self.stalls = scratch / "stalls"
         self._findings = scratch / "findings"
         self._outcomes = scratch / "outcomes"
         self._findings.touch()
+        self.stalls.touch()
         self.outcomes: dict[str, Outcome] = {}
         """Of tests by their ids, and of checks by their headings."""
         self.repeated: dict[str, Stall] = {}
+
+    def say(self, text: str = "") -> None:
+        print(text, file=self._background, flush=True)
 
     def with_result(self, result: Result) -> list[str]:
         return [name for name, outcome in self.outcomes.items() if outcome.result == result]
@@ -49,12 +55,12 @@ class Run:
 
     def check(self, heading: str, advice: str, find_problems: Callable[[], str]) -> None:
         """Run a check that is no test. It returns its problems as text."""
-        say(f"\n== {heading}")
+        self.say(f"\n== {heading}")
         began_s = boot_time_s()
         if problems := find_problems():
-            say(problems.rstrip())
+            self.say(problems.rstrip())
         self._count({heading: Outcome(heading, "failed" if problems else "passed")})
-        _say_result(began_s, advice if problems else "")
+        self._say_result(began_s, advice if problems else "")
 
     def check_program(self, heading: str, advice: str, *words: str) -> None:
         """Run a program as a check. Show its output only if it fails."""
@@ -73,33 +79,35 @@ class Run:
         *,
         environment: Mapping[str, str] = {},
         as_root: bool = False,
+        plugins: Sequence[str] = (),
     ) -> None:
         """Run pytest, and then once more the tests on real nodes that have failed while the machine stood still."""
-        say(f"\n== {heading}")
+        self.say(f"\n== {heading}")
         began_s = boot_time_s()
+        options = [*(word for name in (*plugins, "runner.outcomes") for word in ("-p", name)), *options]
         found = self._pytest(heading, [*options, *paths], environment, as_root=as_root)
         if excused := self._excused(found):
             for name, stall in excused.items():
-                say(f"   once more, because the machine stood still for {stall.length_s:.2f} s during it: {name}")
+                self.say(f"   once more, because the machine stood still for {stall.length_s:.2f} s during it: {name}")
             files = sorted({found[name].file for name in excused})  # a test can need the tests before it in its file
             again = self._pytest(heading, [*options, *files], environment, as_root=as_root)
             found |= {name: outcome for name, outcome in again.items() if name in excused or outcome.result == "failed"}
             self.repeated |= excused
         self._count(found)
-        _say_result(began_s, _ADVICE if any(outcome.result == "failed" for outcome in found.values()) else "")
+        self._say_result(began_s, _ADVICE if any(outcome.result == "failed" for outcome in found.values()) else "")
 
     def check_promises(self) -> None:
         self.check("promises", "find the cause, even if the test passes the next time", self._findings.read_text)
 
     def say_totals(self) -> None:
         """Print the end of the output. Its last line is `N passed, N failed`."""
-        say()
+        self.say()
         for name, stall in self.repeated.items():
-            say(f"repeated after a stall of {stall.length_s:.2f} s: {name}")
+            self.say(f"repeated after a stall of {stall.length_s:.2f} s: {name}")
         for result in ("skipped", "failed"):
             for name in self.with_result(result):
-                say(f"{result}: {name}")
-        say(f"{len(self.with_result('passed'))} passed, {len(self.with_result('failed'))} failed")
+                self.say(f"{result}: {name}")
+        self.say(f"{len(self.with_result('passed'))} passed, {len(self.with_result('failed'))} failed")
 
     def include(self, other: Run) -> None:
         """Count the checks and tests of another run, too."""
@@ -130,7 +138,10 @@ class Run:
             kept = {name: value for name, value in os.environ.items() if name.startswith("QUORATE_") or name == "PATH"}
             given = {**kept, **variables, "PYTHONDONTWRITEBYTECODE": "1"}
             words = ["sudo", "env", *map("=".join, given.items()), *words, "-p", "no:cacheprovider"]
-        with subprocess.Popen(words, cwd=self.root, env={**os.environ, **variables}) as pytest:
+        if self._background:
+            words = ["nice", "-n", str(NICENESS), *words]
+        output, variables = self._background, {**os.environ, **variables}
+        with subprocess.Popen(words, cwd=self.root, env=variables, stdout=output, stderr=output) as pytest:
             try:
                 status = pytest.wait()
             except KeyboardInterrupt:
@@ -145,7 +156,6 @@ class Run:
             found[name] = Outcome(name, "failed")
         return found
 
-
-def _say_result(began_s: float, advice: str) -> None:
-    seconds = f"{boot_time_s() - began_s:.1f} s"
-    say(f"   FAILED after {seconds}\n   what to do: {advice}" if advice else f"   passed in {seconds}")
+    def _say_result(self, began_s: float, advice: str) -> None:
+        seconds = f"{boot_time_s() - began_s:.1f} s"
+        self.say(f"   FAILED after {seconds}\n   what to do: {advice}" if advice else f"   passed in {seconds}")

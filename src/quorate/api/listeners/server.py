@@ -134,18 +134,17 @@ class ApiServer:
         if self._config is None or self._paths is None or self._unidentified is None:
             return
         wanted = set(endpoints)
-        unwanted = [self._cluster_servers.pop(endpoint) for endpoint in self._cluster_servers.keys() - wanted]
-        paths = replace(self._paths, certificate=certificate, key=key)
-        try:
-            if wanted:  # a context keeps one certificate for each kind of key, so another one needs a new context
-                self._cluster_tls = server_context(paths)
-            for endpoint in sorted(wanted - self._cluster_servers.keys()):
-                listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
-                context = server_context(paths)
-                context.sni_callback = self._use_newest_certificate
-                self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unidentified)
-        finally:
-            await stop_listening(*unwanted)
+        if unwanted := self._cluster_servers.keys() - wanted:
+            await stop_listening(*map(self._cluster_servers.pop, unwanted))
+        if not wanted:
+            return
+        # A context keeps one certificate for each kind of key, so another certificate needs a new context.
+        self._cluster_tls = server_context(replace(self._paths, certificate=certificate, key=key))
+        for endpoint in sorted(wanted - self._cluster_servers.keys()):
+            listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
+            context = server_context(replace(self._paths, certificate=certificate, key=key))
+            context.sni_callback = self._use_newest_certificate
+            self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unidentified)
 
     def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _former: ssl.SSLContext) -> None:
         """Give a new connection to the cluster's address the newest certificate. OpenSSL calls this for each one."""

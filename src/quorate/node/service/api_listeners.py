@@ -50,6 +50,7 @@ class ApiListeners:
         self._server: ApiServer | None = None
         self._forwarder: Forwarder | None = None
         self._console_proxy: ConsoleProxy | None = None
+        self._changing_cluster_listeners = asyncio.Lock()
         """Passes browsers on to the web console. None if this node has no console."""
         self._own_addresses = set[str]()
         """The addresses of this node at which it listens. Empty until the API has started."""
@@ -98,12 +99,13 @@ class ApiListeners:
     async def _listen_for_cluster(self) -> None:
         assert self._server is not None
         context, paths = self._context, self._context.file_paths
-        endpoints = [(address, context.settings.api_port) for address in self._cluster_addresses]
-        try:
-            await self._server.listen_for_cluster(endpoints, paths.cluster_certificate, paths.cluster_key)
-        except OSError as problem:
-            log.warning("api listener", detail=f"this node cannot listen at the cluster's address: {problem}")
-        await self._open_console(self._cluster_addresses, "cluster")
+        async with self._changing_cluster_listeners:  # two calls at once would open the same address twice
+            endpoints = [(address, context.settings.api_port) for address in self._cluster_addresses]
+            try:
+                await self._server.listen_for_cluster(endpoints, paths.cluster_certificate, paths.cluster_key)
+            except OSError as problem:
+                log.warning("api listener", detail=f"this node cannot listen at the cluster's address: {problem}")
+            await self._open_console(self._cluster_addresses, "cluster")
 
     async def _open_console(self, addresses: Iterable[str], certificate: str) -> None:
         """Let browsers reach the web console at these addresses, and show them this certificate."""
