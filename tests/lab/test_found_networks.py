@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 
 import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
@@ -25,9 +26,11 @@ TABLE = """table inet counted {{
 
 
 @pytest.fixture(scope="module")
-def cluster(three_machines: Cluster) -> Cluster:
+def cluster(three_machines: Cluster) -> Iterator[Cluster]:
     """Three nodes, and a group of an address and a web server."""
-    return three_machines
+    yield three_machines
+    if "network_1" in networks(three_machines):  # a machine that loses power in a later test starts without it
+        three_machines.scenario.cli(PREFERRED_NODE, "network", "set", "network_1", "--role", "none")
 
 
 def networks(cluster: Cluster, asked: str = "node1") -> dict[str, dict[str, object]]:
