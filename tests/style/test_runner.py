@@ -115,7 +115,7 @@ def test_time_in_which_no_process_runs_is_measured_as_a_stall(tmp_path: Path) ->
 def test_coverage_may_not_fall_and_its_floor_must_follow_it_upwards() -> None:
     found = branch_coverage.problems({"api": 89.96, "cli": 81.0, "core": 97.55}, {"api": 90, "cli": 80, "core": 95})
     assert [line.split()[0] for line in found] == ["api", "core"]
-    assert "write `core = 97.2`" in found[1]
+    assert "write `core = 97.0`" in found[1]
     assert branch_coverage.read_floors(ROOT)["core"] >= 95
 
 
