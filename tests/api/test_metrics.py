@@ -166,6 +166,7 @@ async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClie
     await reading
 
 
+@pytest.mark.slow
 async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_alert_rules(
     rest: Rest, tmp_path: Path
 ) -> None:

@@ -19,6 +19,8 @@ from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import GroupFact, ResourceFact
 
+pytestmark = pytest.mark.slow
+
 LIMIT_S = 60.0
 RIGHT_BUTTON = 3
 HOSTILE = "\x1b]0;owned\x07[bold]full"

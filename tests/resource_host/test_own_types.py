@@ -133,6 +133,7 @@ def test_code_that_does_not_work_is_refused_with_the_reason(folder: Path, code: 
     assert reason in types.why_unusable("own")
 
 
+@pytest.mark.slow
 def test_code_that_never_returns_is_ended_with_all_its_processes(folder: Path) -> None:
     started = folder / "started"
     (folder / "own.py").write_text(

@@ -12,7 +12,7 @@ from simulator.random_cluster import draw
 from simulator.run import run
 from simulator.stories.stories import STORIES, Story
 
-pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+pytestmark = pytest.mark.no_cover
 
 SEEDS = 60
 

@@ -19,7 +19,7 @@ from simulator.world import World
 from quorate.core.authority.timings import DEFAULT, FAST, Timings
 from quorate.model.base import replace
 
-pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 BEGIN_S = 8.0
 WATCHED_HEARTBEATS = 100

@@ -14,7 +14,7 @@ from simulator.run import run
 
 from quorate.model.base import replace
 
-pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+pytestmark = pytest.mark.no_cover
 
 SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
     "cluster": (lambda seed: run(draw(seed)).problem, 160),

@@ -12,7 +12,7 @@ from simulator.world import World
 
 from quorate.core.authority.timings import DEFAULT, Pace
 
-pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+pytestmark = pytest.mark.no_cover
 
 BEGIN_S = 8.0
 NEAR_S = DEFAULT.suspicion_s

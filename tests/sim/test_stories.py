@@ -8,7 +8,7 @@ from simulator.stories.stories import STORIES, Story
 
 from quorate.model.base import replace
 
-pytestmark = pytest.mark.no_cover  # measuring would make these tests three times slower
+pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 
 @pytest.mark.timeout(120)

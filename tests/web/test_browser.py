@@ -34,7 +34,7 @@ from quorate.output.actions import ACTIONS
 from quorate.web.app import Console
 from quorate.web.service import Service
 
-pytestmark = pytest.mark.asyncio(loop_scope="module")
+pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow]
 
 CHROMIUM = "/usr/bin/chromium"
 LIMIT_MS = 90_000

@@ -70,6 +70,7 @@ def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed
         ("time.sleep(60)", "stopped after its limit of", 5.0),
     ],
 )
+@pytest.mark.slow
 def test_benchmark_reports_its_figures_even_if_it_fails_or_takes_too_long(
     tmp_path: Path, end: str, problem: str, limit_s: float
 ) -> None:
