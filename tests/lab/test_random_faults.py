@@ -49,7 +49,7 @@ ROLES = ("sentinel", "service", "etcd", "host")
 PAUSES_S = (0.0, 0.5, 1.0, 2.0, 4.0, 8.0)
 """The time after a fault: the next step comes before, while or after the cluster reacts."""
 OFF_S = 2.0
-"""How long a fenced machine stays off. If the cluster finds it on when it checks the result, it fences it again."""
+"""Seconds that a fenced machine stays off. If the machine is on again too early, the cluster fences it once more."""
 
 TABLE = "CREATE TABLE written (token text)"
 INSERT = (

@@ -140,7 +140,7 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
 def _field_change(view: ClusterView, field: str, before: object, after: object) -> FieldChange:
     """Return the change of one field. For a secret, the change tells that the value differs, but does not show it.
 
-    Of the code of a resource type, the change shows only the version, because viewers can read the history.
+    Viewers can read the history, so it shows only the version of a resource type, and never its code.
     """
     if field == "code":
         old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))
