@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import node_states, quorate, quorate_output, voters_up, with_systemd
+from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -54,6 +54,10 @@ def owner(lab: Lab) -> int:
 
 def runs_only_on_the_owner(lab: Lab) -> bool:
     return active(lab) == [number == owner(lab) for number in (1, 2)]
+
+
+def incarnations_up(lab: Lab) -> set[str]:
+    return {node["incarnation"] for node in shown(lab, "node", "list").get("nodes", ()) if node["state"] == "up"}
 
 
 def test_machine_with_systemd_cannot_change_the_kernel_of_this_computer(lab: Lab) -> None:
@@ -169,11 +173,14 @@ def test_unit_can_be_started_by_everybody_after_its_resource_was_deleted(lab: La
 
 def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(lab: Lab) -> None:
     output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
+    former = incarnations_up(lab)
     lab.power_off(1)
+    until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "cluster", "status", on=2)), LIMIT_S)
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"
     assert not Path("/etc/kept").exists()
-    until("the node is up", lambda: node_states(lab) == {"node1": "up", "node2": "up"}, LIMIT_S)
+    # Without a majority, nobody could record the end of the former incarnations. So at first they still count as up.
+    until("both nodes are up again", lambda: len(incarnations_up(lab) - former) == 2, LIMIT_S)
 
 
 def test_restarted_node_is_up_when_the_command_ends(lab: Lab) -> None:

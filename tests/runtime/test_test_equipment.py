@@ -64,7 +64,8 @@ async def test_clock_is_slow_while_child_processes_wait_for_a_processor() -> Non
     try:
         behind_s = time.monotonic() - loop.time()
         async with asyncio.timeout(20):
-            while time.monotonic() - loop.time() < behind_s + 0.2:  # noqa: ASYNC110 - a clock has no event
+            while time.monotonic() - loop.time() < behind_s + 0.2:
+                assert loop.time() < loop.time(), "it never stands still"
                 await asyncio.sleep(0.01)
     finally:
         for process in busy:

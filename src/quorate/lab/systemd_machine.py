@@ -11,10 +11,12 @@ every Debian starts. The service `quorate` is there, but only starts after `syst
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import subprocess
 import sys
+import time
 import uuid
 from pathlib import Path
 from typing import Final, NoReturn
@@ -26,6 +28,7 @@ from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
 SYSTEMD: Final = "/lib/systemd/systemd"
 UNIT: Final = "quorate.service"
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+BOOT_CHECK_INTERVAL_S: Final = 0.05
 
 _SOURCE: Final = Path(__file__).resolve().parents[3]
 _DEVICES: Final = ("null", "zero", "full", "random", "urandom", "tty")
@@ -74,13 +77,20 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
 
     `command` has the first words of a command that runs on the machine.
     """
-    running = "systemctl is-system-running --wait 2>&1 | grep -E 'running|degraded'"
-    words = ("sh", "-c", f"until {running}; do sleep 0.05; done")
-    try:
-        done = subprocess.run((*command, *words), capture_output=True, text=True, timeout=limit_s, check=False)
-    except subprocess.TimeoutExpired:
-        return f"systemd has not started all units within {limit_s:.0f} s"
-    return "" if done.returncode == 0 else done.stderr.strip()
+    # Each question enters the machine again. A process that enters while `start` changes the root folder can keep the
+    # former root folder, and would never find systemd.
+    words = (*command, "systemctl", "is-system-running", "--wait")
+    deadline_s, answer = time.monotonic() + limit_s, "none"
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        while (left_s := deadline_s - time.monotonic()) > 0:
+            done = subprocess.run(words, capture_output=True, text=True, timeout=left_s, check=False)
+            if done.stdout.strip() in {"running", "degraded"}:
+                return ""
+            answer = " ".join((done.stdout + done.stderr).split())
+            if answer.startswith("nsenter: cannot open"):  # the machine has ended
+                return answer
+            time.sleep(BOOT_CHECK_INTERVAL_S)
+    return f"systemd has not started all units within {limit_s:.0f} s (its last answer: {answer})"
 
 
 def _install(machine: str, root: Path) -> None:

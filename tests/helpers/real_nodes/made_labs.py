@@ -19,6 +19,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import FOLDER_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.node.config.paths import FilePaths
 
 COMMAND_LIMIT_S = 60.0
 PROFILE = os.environ.get("QUORATE_TEST_PROFILE", "default")
@@ -116,8 +117,12 @@ def quorate_output(lab: Lab, number: int, *words: str) -> str:
 
 
 def shown(lab: Lab, *words: str, on: int = 1) -> dict[str, Any]:
-    """Run `quorate ... --json` on a node, and return what it shows. Return nothing if the command fails."""
-    done = quorate(lab, on, *words, "--json")
+    """Run `quorate ... --json` on a node, and return what this node shows. Return nothing if the command fails.
+
+    Without an endpoint, a machine whose node does not run yet can use root's profile, and get another node's answer.
+    """
+    root = Path(lab.backend.environment(lab.machine(on)).get("QUORATE_ROOT", "/"))
+    done = quorate(lab, on, *words, "--json", "--endpoint", f"unix:{FilePaths(root).service_socket}")
     found: dict[str, Any] = json.loads(done.stdout) if done.returncode == 0 else {}
     return found
 
