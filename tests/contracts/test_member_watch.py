@@ -16,12 +16,15 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.control.execution.executor import wait_for_replica
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.messages import Peer
+from quorate.core.authority.messages import Heard, Peer
+from quorate.model.nodes import NodeSpec
+from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import Put
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.member_health import COMPARE_SOON_S, QUIET_INTERVAL_S, MemberHealthTask
 from quorate.node.etcd.port_check import PortCheck
 from quorate.runtime.clock import boot_time_s
+from quorate.wire.sentinel_channel import EndProcess
 
 pytestmark = pytest.mark.etcd
 
@@ -100,6 +103,29 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
     fact = world.view.store_member_fact(1)
     assert fact is not None
     assert not fact.fails, "as it was told last"
+
+
+@pytest.mark.parametrize("has_leader", [True, False])
+async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
+    tmp_path: Path, *, has_leader: bool
+) -> None:
+    """A member that had just got a leader was stopped. The node with newer data had already seen the database go on
+    without its changes, so it kept its member down, too, and no majority was left.
+    """
+    with running_members(tmp_path, ["one"]) as members:
+        (own,) = members.client_urls("one")
+        async with EtcdClient([own]) as etcd_client:
+            nodes = [NodeSpec(node=node, name=f"n{node}", votes=1) for node in (1, 2, 3)]
+            context = GivenContext(nodes=nodes, etcd_client=etcd_client, root=tmp_path)
+            context.urls = {1: own if has_leader else own.rpartition(":")[0] + ":1"}
+            await fill(own, b"")
+            age = MemberAge(context, no_copy, listed)
+            for _ in range(2):
+                age.looked(0xB1, 7, led=False)
+            newer = Heard(Peer(2, "2.a"), epoch=0, up=False, acting=False, silent=False, seen_log=MemberLog("b1", 70))
+            context.report = dataclasses.replace(REPORT, heard=(newer,))
+            await age.check()
+            assert (EndProcess("etcd") in context.sent) != has_leader
 
 
 async def test_working_member_is_asked_less_often_while_nothing_changes(world: NodeInMemory, tmp_path: Path) -> None:

@@ -258,7 +258,6 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         for node in ("node1", "node3"):
             cluster.lab.power_on(node, PROGRAM)
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
-        until_known_as_older(cluster, copy / "store/node-1", 1, "node3")  # node 1 knows that its member has a leader
         cluster.lab.power_on("node2", PROGRAM)
         told = until_told(cluster, "store_member_ahead")
         assert "its disk has changes that the database does not have" in told
@@ -299,7 +298,6 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         for node in ("node2", "node1"):
             cluster.lab.power_on(node, PROGRAM)
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
-        until_known_as_older(cluster, copy / "store/node-2", 2, "node1")  # node 2 knows that its member has a leader
         cluster.lab.power_on("node3", PROGRAM)
         assert "its disk has changes that the database does not have" in until_told(cluster, "store_member_ahead")
         cluster.scenario.cli("node1", "group", "online", GROUP, "--wait")

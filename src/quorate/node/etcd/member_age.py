@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.core.authority.messages import Heard
 from quorate.core.quorum.member_age import (
@@ -20,6 +21,7 @@ from quorate.core.quorum.member_age import (
     OlderLog,
     StartLater,
     has_to_stop,
+    is_older,
     lacks_own_entries,
     may_start,
     works_while_stopped,
@@ -180,8 +182,9 @@ class MemberAge:
         counts an entry a moment before it has written the entry.
         """
         before, self._last_progress = self._last_progress, MemberLog(f"{member:x}", last_entry)
+        self._led = led
         if before is not None and before.member == self._last_progress.member:
-            self._own, self._led = before, led
+            self._own = before
             self._seen[self._node] = before
             self._context.send_to_sentinel(MemberProgress(before, in_use=True, led=led))
 
@@ -254,14 +257,22 @@ class MemberAge:
                 self._seen[one.peer.node] = one.log
         if self.stopped is not None:
             return
-        if self._last_progress is not None:
-            older = has_to_stop(self._own, report.heard, self._voters(), led=self._led)
+        if self._last_progress is not None and is_older(self._own, report.heard) is not None:
+            led = await self._has_leader()
+            older = has_to_stop(self._own, self._context.heard(), self._voters(), led=led)
             if older is not None:
                 await self._block_member(older)
         if self.stopped is None and not self._compared and works_without(report.heard, self._voters()):
             await self._compare()
         if self.stopped is not None:
             self._context.send_to_sentinel(EndProcess("etcd"))
+
+    async def _has_leader(self) -> bool:
+        """Ask the member now: since its last answer, it may have elected a leader that needs it."""
+        try:
+            return bool((await self._context.etcd_client.status(self._context.own_member_url())).leader)
+        except EtcdError:
+            return self._led
 
     async def differs(self, what: str) -> None:
         """Stop the running member, because its data differ from the data on which a majority of members agrees."""
