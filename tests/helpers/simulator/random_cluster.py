@@ -12,7 +12,7 @@ import random
 from quorate.core.authority.timings import CLOCK_RATE_BOUND, DEFAULT, FAST, Pace, Timings, in_force
 from quorate.model.base import replace
 from simulator.broken_rules.rules import BrokenRule
-from simulator.options import Chaos, Fault, Options
+from simulator.options import Chaos, Fault, Options, recovery_bound_s
 from simulator.profiles import (
     any_faults,
     emptied,
@@ -165,4 +165,12 @@ def draw_with_upgrades(seed: int) -> Options:
     if chance.random() < 0.5:
         ends = tuple(fault for fault in options.faults if fault.at_s >= options.quiet_after_s)
         return replace(options, nothing_ends=True, chaos=Chaos(), faults=(*upgrades, *ends))
+    if options.nothing_ends:
+        # Faults come one at a time. While a node has no service, only the coordinator can renew its lease.
+        room_s = 2 * options.service_start_s + recovery_bound_s(options.timings)
+        upgrades = [
+            one
+            for one in upgrades
+            if not any(-room_s < one.at_s - fault.at_s < fault.duration_s + room_s for fault in options.faults)
+        ]
     return replace(options, faults=tuple(sorted((*options.faults, *upgrades), key=lambda fault: fault.at_s)))
