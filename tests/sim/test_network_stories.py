@@ -212,6 +212,24 @@ def test_firewall_that_blocks_heartbeats_between_two_rooms_stops_no_group(seed: 
 
 
 @pytest.mark.timeout(120)
+@pytest.mark.parametrize("seed", first(1, range(6)))
+def test_no_node_is_ordered_out_while_blocked_heartbeats_return_path_by_path(seed: int) -> None:
+    """For a moment, the paths that already work look like a cut between some nodes."""
+    world = calm(4, seed)
+    leader = coordinator(world)
+    first_node, second, last = sorted(set(world.nodes) - {leader})
+    blocked = world.media.heartbeats_blocked
+    blocked |= {(one, other) for one in world.nodes for other in world.nodes}
+    world.run(until=world.now + 3.0)
+    for one, other in ((leader, first_node), (leader, second), (second, last), (first_node, second), (leader, last)):
+        blocked -= {(one, other), (other, one)}
+        world.run(until=world.now + 0.6 * world.options.timings.suspicion_s)
+    world.run(until=world.now + 1.0)
+    assert world.checker.needless == []
+    healed(world)
+
+
+@pytest.mark.timeout(120)
 @pytest.mark.conformance("MB-10")
 @pytest.mark.parametrize("who", first(1, ["coordinator", "member"]))
 @pytest.mark.parametrize("by_s", first(1, [5.0, 2.0]))

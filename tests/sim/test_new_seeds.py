@@ -28,10 +28,14 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
 """A function that runs one seed, and returns or raises what went wrong; and the number of seeds in the soak."""
 BATCHES: Final = 10
 
-ONCE_FAILED: Final = [("cluster", seed) for seed in (0, 122, 42, 46, 93, 142, 172, 184, 186, 195, 223, 294, 376, 92)]
+ONCE_FAILED: Final = [
+    ("cluster", 470081027),
+    ("upgrades", 470080987),
+    *(("cluster", seed) for seed in (0, 122, 42, 46, 93, 142, 172, 184, 186, 195, 223, 294, 376, 92)),
+]
 """The newest first. Some of these failures also have their own test, because a seed gives another run when the drawing
 changes: tests/core/authority/test_cluster_formation.py (122, 294, 376), test_connectivity.py (92), tests/node (93,
-142)."""
+142), test_network_stories.py (470081027)."""
 
 
 def check(simulation: str, seed: int) -> None:

@@ -34,6 +34,9 @@ class Handover:
         """The node to which this node gives the coordinator's role."""
         self._asymmetric_since: dict[int, float] = {}
         self._noticed: dict[int, float] = {}
+        self._paths: dict[int, int] = {}
+        """For each node that this node hears, with how many nodes that node exchanges heartbeats."""
+        self._healing_until = 0.0
 
     def resolve_cuts(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
         """Resolve network cuts that separate only some pairs of nodes (design §4, after rule 14).
@@ -50,7 +53,7 @@ class Handover:
             for n, at in self._asymmetric_since.items()
             if context.now - at >= LASTING_SUSPICIONS * context.suspicion_s(n)
         }
-        if not lasting and not any(peer.node in up for peer in cut_off):
+        if self._is_healing(context, up) or not (lasting or any(peer.node in up for peer in cut_off)):
             return ()
         match self._remedy(context, up):
             case Resign(to=to):
@@ -62,6 +65,20 @@ class Handover:
                 return nodes
             case None:
                 return ()
+
+    def _is_healing(self, context: StepContext, up: frozenset[int]) -> bool:
+        """Return True if a path between two nodes has begun to work within the last suspicion time.
+
+        After a repair, heartbeats return path by path. The paths that do not work yet would look like a cut.
+        """
+        heard = (h for h in context.report.heard if h.peer.node in up and not h.silent)
+        former, self._paths = self._paths, {h.peer.node: len(h.mutual) for h in heard}
+        if any(count > former.get(node, -1) for node, count in self._paths.items()):
+            self._healing_until = context.now + max(map(context.suspicion_s, up - {context.node}))
+        if context.now >= self._healing_until:
+            return False
+        context.due(self._healing_until)
+        return True
 
     def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
         """Decide how to resolve a network cut, from the heartbeats and database records of the nodes that are up."""
