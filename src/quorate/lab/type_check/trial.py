@@ -159,7 +159,9 @@ class Trial:
             interrupted = await self._new()
             starting = start_task(interrupted.online(), "online", raises=Exception)
             await asyncio.sleep(part * self._start_s)
-            await self._kill_all()
+            # Unlike a killed host, the start still runs, and can be ending the same things. The second kill must work.
+            with contextlib.suppress(OSError, KeyError):
+                await self._kill_all()
             starting.cancel()
             await asyncio.wait((starting,), timeout=UNWIND_LIMIT_S)
             if starting.done() and not starting.cancelled():

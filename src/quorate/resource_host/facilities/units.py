@@ -130,7 +130,7 @@ class HostedUnits(Units):
         holding = self._held.get(unit)
         control_group = holding.control_group if holding is not None else (await self._status(unit)).control_group
         await systemd.kill_unit(control_group)
-        if holding is not None:
+        if holding is not None and self._held.get(unit) is holding:  # another call can have ended it meanwhile
             del self._held[unit], self._members[unit]
             await self._holdings.release(self._resource_id, holding)
 
