@@ -23,6 +23,8 @@ def test_workflow_of_hosted_ci_has_no_fault() -> None:
 
 
 def test_every_hook_of_pre_commit_runs_and_passes() -> None:
+    unformatted = subprocess.run((ROOT / ".venv/bin/ruff", "format", "--check", "-q"), cwd=ROOT, check=False)
+    assert unformatted.returncode == 0, "the hook would change files; run: .venv/bin/ruff format"
     words = (sys.executable, "-m", "pre_commit", "run", "--all-files")
     done = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout.count("Passed")) == (0, 4), done.stdout + done.stderr

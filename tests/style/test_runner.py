@@ -11,6 +11,7 @@ import threading
 from pathlib import Path
 from typing import Final
 
+import click
 import pytest
 from runner import branch_coverage, soak
 from runner.run import Run
@@ -144,6 +145,15 @@ RECORD: Final = (
 
 def test_parts_that_failed_or_never_ran_are_the_stalest() -> None:
     assert soak.oldest_first("abcd", RECORD) == ["c", "d", "b", "a"]
+
+
+def test_damaged_lines_of_the_record_are_all_named(tmp_path: Path) -> None:
+    (tmp_path / "tests").mkdir()
+    soak.add_to_record(tmp_path, RECORD[0])
+    with (tmp_path / soak.RECORD).open("a") as file:
+        file.write('<<<<<<< HEAD\n{"part": "a"}\n')
+    with pytest.raises(click.ClickException, match=r"(?s)line 2: .*line 3: .*delete this line"):
+        soak.read_record(tmp_path)
 
 
 def test_behaviour_loses_its_recorded_pass_when_its_part_no_longer_shows_it() -> None:

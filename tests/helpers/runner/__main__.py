@@ -36,7 +36,7 @@ FILE_BY_FILE: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--durati
 STALE_PARTS: Final = 3
 
 
-@click.command()
+@click.command(context_settings={"help_option_names": ("-h", "--help")})
 @click.option("--fast", is_flag=True, help="Leave out the tests that need root, etcd or patience, and the coverage.")
 @click.option("--soak", "in_soak", is_flag=True, help="Run the named parts of the soak, or all parts, and record them.")
 @click.option("--stale", is_flag=True, help=f"With --soak: run the {STALE_PARTS} parts whose last pass is oldest.")
@@ -45,20 +45,22 @@ STALE_PARTS: Final = 3
 @click.argument("names", metavar="[PART]...", nargs=-1)
 def main(*, fast: bool, in_soak: bool, stale: bool, only_list: bool, seed: int | None, names: tuple[str, ...]) -> None:
     """Run every check of the project. The last line is `N passed, N failed`, with checks such as lint as tests."""
-    parts = soak.read_parts(ROOT)
+    parts, record = soak.read_parts(ROOT), soak.read_record(ROOT)
     if not in_soak and (stale or only_list or names or seed is not None):
         raise click.UsageError("parts, --stale, --list and --seed need --soak")
     if fast + in_soak > 1 or stale + only_list + bool(names) > 1:
         raise click.UsageError("choose one of --fast and --soak, and one of --stale, --list and the names of parts")
+    if only_list and seed is not None:
+        raise click.UsageError("--list runs nothing, so it needs no --seed")
     if unknown := [name for name in names if name not in parts]:
         raise click.UsageError(f"the soak has no part {', '.join(unknown)}; its parts are: {', '.join(parts)}")
     if only_list:
-        _list_parts(parts)
+        _list_parts(parts, record)
         return
     if not fast and os.geteuid() != 0 and not shutil.which("sudo"):
         raise click.ClickException("some tests need root: run ./test as root, or install sudo; --fast needs neither")
     if stale:
-        names = tuple(soak.oldest_first(parts, soak.read_record(ROOT))[:STALE_PARTS])
+        names = tuple(soak.oldest_first(parts, record)[:STALE_PARTS])
     with _new_run() as run:
         if in_soak:
             for name in dict.fromkeys(names or parts):
@@ -162,8 +164,8 @@ def _behaviours_without_pass(run: Run) -> str:
     return " ".join(line for line, facts in listed.items() if facts["status"] == "tested" and line not in passed)
 
 
-def _list_parts(parts: dict[str, soak.Part]) -> None:
-    for name, last in soak.last_runs(parts, soak.read_record(ROOT)).items():
+def _list_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> None:
+    for name, last in soak.last_runs(parts, record).items():
         result = f"{last.result} on {last.date[:10]} at {last.commit}, in {last.seconds} s" if last else "has never run"
         print(f"{name:<18} {result}\n{'':<18} {parts[name].about}")
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
+import click
 import msgspec
 
 PARTS: Final = "tests/soak.toml"
@@ -48,8 +49,16 @@ def read_parts(root: Path) -> dict[str, Part]:
 
 
 def read_record(root: Path) -> list[Entry]:
-    """Return all runs, the oldest first."""
-    return sorted(msgspec.json.Decoder(Entry).decode_lines((root / RECORD).read_bytes()), key=lambda entry: entry.date)
+    """Return all runs, the oldest first. Raises ClickException, which names every damaged line."""
+    entries, problems = list[Entry](), list[str]()
+    for number, line in enumerate((root / RECORD).read_bytes().splitlines(), 1):
+        try:
+            entries.append(msgspec.json.decode(line, type=Entry))
+        except msgspec.DecodeError as problem:
+            problems.append(f"{RECORD}, line {number}: {problem}; correct or delete this line")
+    if problems:
+        raise click.ClickException("\n".join(problems))
+    return sorted(entries, key=lambda entry: entry.date)
 
 
 def add_to_record(root: Path, entry: Entry) -> None:
