@@ -347,6 +347,7 @@ def test_dependencies_are_printed_as_a_graph_with_the_option_dot(line: CommandLi
     assert '"site" -> "addr"' in printed
     assert "dependencies of site in group web" in line.run("resource", "dependencies", "site", "--dot")
     assert "name_unknown" in line.run("group", "dependencies", "nothing", "--dot", status=2)
+    assert "option_without_effect" in line.run("group", "dependencies", "web", "--dot", "--json", status=2)
 
 
 def test_resource_copy_command_creates_an_offline_copy(line: CommandLine) -> None:

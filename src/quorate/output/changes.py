@@ -49,6 +49,7 @@ _VERBS: Final = {
     "offline": "took {} offline",
     "online": "brought {} online",
     "pause": "paused",
+    "register": "registered",
     "rename": "renamed",
     "renew": "renewed the certificate of",
     "replace keys": "replaced the keys of",
@@ -59,6 +60,7 @@ _VERBS: Final = {
     "set": "changed",
     "set password": "set the password of",
     "stop": "stopped",
+    "unregister": "unregistered",
 }
 
 

@@ -158,6 +158,14 @@ async def test_bad_type_is_refused_and_changes_nothing(
     assert await refused(cluster, register(code, name)) == {problem}
 
 
+async def test_names_of_types_ignore_case_and_a_built_in_type_stays(cluster: NodeInMemory) -> None:
+    await put_type(cluster)
+    assert await refused(cluster, register(CODE, "Own")) == {"name_in_use"}
+    assert await refused(cluster, unregister("Redis")) == {"type_not_removable"}
+    assert (await run(cluster, unregister("OWN"))).name == "own"
+    assert not cluster.view.registered_types
+
+
 async def test_type_is_refused_in_a_full_cluster_and_while_older_nodes_may_run(cluster: NodeInMemory) -> None:
     await prepare(cluster, level=2)
     for number in range(MAX_REGISTERED_TYPES):

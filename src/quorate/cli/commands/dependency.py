@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from quorate.cli.exit_statuses import Exit
-from quorate.cli.session import Session, changes, print_problem, reads
+from quorate.cli.session import Session, changes, print_problem, reads, refuse_options
 from quorate.cli.terminal import say, write_file_text
 from quorate.output.page import Page, Section, Table
 
@@ -161,6 +161,7 @@ def group_report(session: Session, name: str, dot: bool) -> None:
 def _print_graph(found: GroupDependencies, about: str = "") -> None:
     from quorate.output.dependency_graph import dependency_graph
 
+    refuse_options("with --dot", "as_json")
     write_file_text(dependency_graph(found, about))
 
 

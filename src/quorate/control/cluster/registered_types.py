@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import name_taken, unknown_name
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
@@ -36,6 +36,8 @@ def register_type(
     if known is not None and known.record == record:
         return no_change(ChangeResult(id=name, name=name, changed=False))
     problems = registration_problems(record, change_context.types, len(view.registered_types.keys() | {name}))
+    if known is None and _registered_name(view, name) is not None:
+        problems.append(name_taken("resource_type", name, "name"))
     if functional_level(view) < REGISTERED_TYPES_LEVEL:
         problems.append(error("type_needs_level", where="name", level=REGISTERED_TYPES_LEVEL))
     if problems:
@@ -58,13 +60,23 @@ def registration_problems(record: RegisteredType, types: TypeCatalogue, count: i
     name, size, problems = record.name, len(record.code.encode()), list[Problem]()
     if not TYPE_NAME.fullmatch(name):
         problems.append(error("type_name_form", where="name", name=quoted(name)))
-    elif name.casefold() in types.names() and (same := types.find(name.casefold())) and not same.code_version:
+    elif _is_built_in(types, name):
         problems.append(error("type_built_in", where="name", type=name))
     if size > MAX_CODE_BYTES:
         problems.append(error("type_code_too_large", where="code", most=MAX_CODE_BYTES >> 10))
     if count > MAX_REGISTERED_TYPES:
         problems.append(error("too_many_types", where="name", most=MAX_REGISTERED_TYPES))
     return problems
+
+
+def _is_built_in(types: TypeCatalogue, name: str) -> bool:
+    manifest = types.find(name.casefold()) if name.casefold() in types.names() else None
+    return manifest is not None and not manifest.code_version
+
+
+def _registered_name(view: ClusterView, name: str) -> str | None:
+    """Return the name of the registered type that differs from `name` at most in upper and lower case."""
+    return next((known for known in view.registered_types if known.casefold() == name.casefold()), None)
 
 
 def _misfits(spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
@@ -84,7 +96,10 @@ def _misfits(spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
 
 def unregister_type(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Remove a registered resource type that no resource uses."""
+    name = _registered_name(view, name) or name
     known = view.registered_types.get(name)
+    if known is None and _is_built_in(change_context.types, name):
+        raise Refused([error("type_not_removable", where="name", type=name)])
     if known is None:
         raise Refused([unknown_name("registered resource type", name, view.registered_types, "name")])
     if users := _users(view, name):

@@ -18,6 +18,11 @@ PROBLEMS: Final[Messages] = {
         cause="A registered type cannot replace a type that is a part of Quorate.",
         remedy="give the file and the manifest of your type another name",
     ),
+    "type_not_removable": Message(
+        "the resource type {type} is built in, and cannot be removed",
+        cause="Only a type that somebody has registered can be removed.",
+        remedy="see the types and where they come from: quorate type list",
+    ),
     "type_code_not_run": Message(
         "the code of resource type {type} was not checked, because a preview runs no code",
         cause="The code would run as root, and a preview leaves no record.",
