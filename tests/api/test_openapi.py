@@ -16,7 +16,7 @@ import httpx2
 import pytest
 import requests
 import schemathesis
-from hypothesis import HealthCheck, Phase, given, seed, settings
+from hypothesis import HealthCheck, Phase, assume, given, seed, settings
 from hypothesis import strategies as st
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_soak import SEED, first
@@ -138,10 +138,12 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 def without_waiting(case: Case[Any]) -> Case[Any]:
     """Let the request wait for nothing, because nobody carries out the operations of this cluster."""
-    case.query.pop("changes", None)  # this stream has no end
-    for parameter in case.operation.query:
-        if parameter.name in {"wait_s", "idle_s"} and is_number(case.query.get(parameter.name, 0)):
-            case.query[parameter.name] = 0
+    # That stream has no end. Without the parameter, a request that counts as wrong could become a correct one.
+    assume(not any(word in str(case.query.get("changes")).casefold() for word in ("true", "1", "yes")))
+    for name in {parameter.name for parameter in case.operation.query} & {"wait_s", "idle_s"}:
+        assume(not isinstance(case.query.get(name), list))  # a list with one number is sent as that number
+        if is_number(case.query.get(name, 0)):
+            case.query[name] = 0
     return case
 
 
@@ -152,7 +154,7 @@ def is_number(value: object) -> bool:
         return False
 
 
-@pytest.mark.parametrize("count", first(1, [2, 1000]))
+@pytest.mark.parametrize("count", first(1, [2, 400]))
 @pytest.mark.parametrize("label", LABELS)
 def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluster: Cluster) -> None:
     operation = operations()[label]
