@@ -112,7 +112,7 @@ def test_former_secret_is_hidden_in_the_result_of_a_health_check(host: HostUnder
 @pytest.mark.root
 def test_agent_gets_a_parameter_that_was_made_secret_and_cannot_show_it(host: HostUnderTest) -> None:
     service = host.connect()
-    service.send(opened("ocf:heartbeat:Dummy", {}, {"state": "/nowhere/correct-horse"}), Online("r", 1))
+    service.send(opened("ocf:heartbeat:Dummy", {}, {"state": "/proc/nowhere/correct-horse"}), Online("r", 1))
     assert "***" in service.state(ReportedState.FAILED).detail
     assert "horse" not in repr(service.seen)
 

@@ -335,7 +335,7 @@ def _wrong_value(definition: PropertyDefinition) -> PropertyValue:
     if definition.kind in (PropertyKind.INTEGER, PropertyKind.NUMBER):
         return definition.maximum if definition.maximum is not None else 2**31 - 1
     if definition.form in (PropertyForm.ABSOLUTE_PATH, PropertyForm.COMMAND_LINE):
-        return "/nowhere/quorate"
+        return "/proc/nowhere/quorate"  # no type can create this path, which would stay on the real computer
     return ["nowhere"] if definition.kind is PropertyKind.STRINGS else "nowhere"
 
 
