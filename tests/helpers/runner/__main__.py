@@ -92,6 +92,7 @@ def _in_background(run: Run, work: Callable[[Run], None]) -> Iterator[None]:
             done = pool.submit(work, other)
             yield
             run.say("\n== waiting for what has run at the same time")
+            other.stop_giving_way()
             done.result()
         run.say(path.read_text().rstrip())
     run.include(other)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -21,6 +22,17 @@ NICENESS: Final = 5
 _ADVICE: Final = "read the first failure, and find its cause; run this test alone: .venv/bin/python -m pytest TEST"
 
 
+def threads_below(pid: int) -> list[Path]:
+    """Return the folders in /proc of all threads of a process and of its descendants."""
+    threads = list[Path]()
+    with contextlib.suppress(OSError):  # the process has ended
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            threads.append(thread)
+            for child in (thread / "children").read_text().split():
+                threads += threads_below(int(child))
+    return threads
+
+
 class Run:
     """Runs programs in the folder `root`, and keeps its own files in `scratch`.
 
@@ -38,9 +50,16 @@ class Run:
         self.outcomes: dict[str, Outcome] = {}
         """Of tests by their ids, and of checks by their headings."""
         self.repeated: dict[str, Stall] = {}
+        self._pytest_pid = 0
 
     def say(self, text: str = "") -> None:
         print(text, file=self._background, flush=True)
+
+    def stop_giving_way(self) -> None:
+        """Give the running tests the priority of this process. Only root may do that, and it only saves time."""
+        for thread in threads_below(self._pytest_pid) if self._pytest_pid else ():
+            with contextlib.suppress(OSError):
+                os.setpriority(os.PRIO_PROCESS, int(thread.name), os.getpriority(os.PRIO_PROCESS, 0))
 
     def with_result(self, result: Result) -> list[str]:
         return [name for name, outcome in self.outcomes.items() if outcome.result == result]
@@ -142,11 +161,14 @@ class Run:
             words = ["nice", "-n", str(NICENESS), *words]
         output, variables = self._background, {**os.environ, **variables}
         with subprocess.Popen(words, cwd=self.root, env=variables, stdout=output, stderr=output) as pytest:
+            self._pytest_pid = pytest.pid
             try:
                 status = pytest.wait()
             except KeyboardInterrupt:
                 pytest.wait()  # it has got the signal, too, and removes its labs
                 raise
+            finally:
+                self._pytest_pid = 0
         found = read_outcomes(self._outcomes)
         has_failure = any(outcome.result == "failed" for outcome in found.values())
         is_empty = status == 5 and any(word.startswith("--only=") for word in arguments)
