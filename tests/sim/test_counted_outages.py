@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from simulator.options import Options
 from simulator.stories.scripts import coordinator, isolate
 from simulator.world import World
@@ -12,8 +13,10 @@ from quorate.core.incidents.recorder import IncidentRecorder
 CUT_S, HEALED_S = 20.0, 26.0
 
 
-def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_node_takes_over() -> None:
-    world = World(Options(seed=1, nodes=3, quiet_after_s=60.0, end_s=90.0))
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_node_takes_over(seed: int) -> None:
+    """The seed decides if the other node's proof or its join request comes first."""
+    world = World(Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0))
     world.run(10.0)
     world.nodes[3].power_off()
     world.run(CUT_S)
@@ -33,11 +36,11 @@ def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_
         world.run(world.now + 0.004)
     returned = coordinator(world)
     incidents, interruptions = recorders[returned]
-    began = {one.node: round(one.began_s, 1) for one in incidents.ended.values()}
-    assert began == {node: round(end_s, 1) for node, end_s in ends.items()}
+    began = {one.node: one.began_s for one in incidents.ended.values()}
+    assert began == pytest.approx(ends, abs=0.1)
     assert {one.node for one in incidents.ended.values() if "came back as a new incarnation" in one.sentence} == {
         returned
     }, "the other node was declared down, and its groups were taken over"
     assert all(one.duration_ms > 1000 * (HEALED_S - 0.1 - ends[one.node]) for one in incidents.ended.values())
     found = [one.interruption for one in interruptions.ended if one.interruption.cause == "node_failure"]
-    assert {round(one.since_s, 1) for one in found} == {*began.values()}
+    assert [one.since_s for one in found] == pytest.approx([min(ends.values()) + 0.05] * 3, abs=0.1)

@@ -222,6 +222,8 @@ class Formation:
         ]
         if old is not None and old.record.node != context.node:
             record = old.record
+            # If this node is still recorded as up, the coordinator has not worked since the end of this node's lease.
+            times = (context.stop_time(record.node), context.stopped_at_s if machine_kept_running else 0.0)
             down = MemberRecord(
                 node=record.node,
                 state="down",
@@ -231,7 +233,7 @@ class Formation:
                 boot_id=record.boot_id,
                 at_s=context.wall_s,
                 # nobody has heard a coordinator since `quiet_since`, so the recorded one had no authority any more
-                stopped_at_s=context.stop_time(record.node) or context.wall_s - (context.now - self.quiet_since),
+                stopped_at_s=min(filter(None, times), default=context.wall_s - (context.now - self.quiet_since)),
             )
             writes.append(put_member(down))
         if not context.commit(purposes.Form(), tuple(guards), tuple(writes)):

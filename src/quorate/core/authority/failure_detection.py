@@ -272,6 +272,8 @@ class Suspicions:
         peer = suspicion.peer
         ended_in_silence = proof == "ended" and suspicion.silent_since is not None
         silent_s = context.now - (suspicion.silent_since or 0.0) if ended_in_silence else 0.0
+        # The peer's join request can come after the proof, or after a long wait for the database.
+        times = (context.stop_time(peer.node), context.common_stop_time() if proof == "ended" else 0.0)
         down = MemberRecord(
             node=peer.node,
             state="down",
@@ -280,7 +282,7 @@ class Suspicions:
             attestation=attestation_of(known.record) if proof in {"fenced", "confirmed"} else None,
             boot_id=known.record.boot_id,
             at_s=context.wall_s,
-            stopped_at_s=context.stop_time(peer.node) or context.wall_s - silent_s,
+            stopped_at_s=min(filter(None, times), default=context.wall_s - silent_s),
         )
         guards: tuple[Guard, ...] = (
             Unchanged(keys.COORDINATOR, coordinator.revision),

@@ -160,6 +160,18 @@ class StepContext(MutableState):
         waited_s = min(max(0.0, self.wall_s - asked.record.at_s), self.timings.takeover_bound_s)
         return self.wall_s - waited_s - (asked.record.at_s - asked.record.stopped_at_s)
 
+    def common_stop_time(self) -> float:
+        """Return when the whole cluster lost its leases, if this node has just formed it again. Otherwise return 0.0.
+
+        This node was still recorded as up, so no coordinator has worked since the end of its lease. The result is a
+        wall time like that of `stop_time`.
+        """
+        coordinator, own = self.view.coordinator, self.view.members.get(self.node)
+        if coordinator is None or own is None or not coordinator.record.machine_kept_running:
+            return 0.0
+        is_recent = self.wall_s - own.record.at_s < self.timings.takeover_bound_s
+        return own.record.stopped_at_s if coordinator.record.node == self.node and is_recent else 0.0
+
     def own_guard(self) -> tuple[Guard, ...]:
         """Return the guard that makes a write void if this node's member record changes.
 
