@@ -109,8 +109,8 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
 async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
     tmp_path: Path, *, has_leader: bool
 ) -> None:
-    """A member that had just got a leader was stopped. The node with newer data had already seen the database go on
-    without its changes, so it kept its member down, too, and no majority was left.
+    """A member was stopped just after it had elected a leader. The node with newer data did not start its member
+    either, because the database lacked its changes. So no majority was left.
     """
     with running_members(tmp_path, ["one"]) as members:
         (own,) = members.client_urls("one")

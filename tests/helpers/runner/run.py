@@ -56,7 +56,7 @@ class Run:
         print(text, file=self._background, flush=True)
 
     def stop_giving_way(self) -> None:
-        """Give the running tests the priority of this process. Only root may do that, and it only saves time."""
+        """Give the running tests the priority of this process. Without root this fails, and they take longer."""
         for thread in threads_below(self._pytest_pid) if self._pytest_pid else ():
             with contextlib.suppress(OSError):
                 os.setpriority(os.PRIO_PROCESS, int(thread.name), os.getpriority(os.PRIO_PROCESS, 0))

@@ -75,7 +75,7 @@ def _is_built_in(types: TypeCatalogue, name: str) -> bool:
 
 
 def _registered_name(view: ClusterView, name: str) -> str | None:
-    """Return the name of the registered type that differs from `name` at most in upper and lower case."""
+    """Return the name under which this type is registered, or None. Upper and lower case do not matter."""
     return next((known for known in view.registered_types if known.casefold() == name.casefold()), None)
 
 
