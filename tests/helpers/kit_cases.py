@@ -150,7 +150,13 @@ CASES: Final = {
         in_memory=True,
         preparation="printf '[Service]\\nExecStart=/bin/sleep 9999\\n' >/etc/systemd/system/kit.service",
     ),
-    "ocf:": Case(member="heartbeat:anything", properties={"binfile": "/bin/sleep", "cmdline_options": "9999"}),
+    "ocf:": Case(
+        member="heartbeat:anything",
+        properties={"binfile": "/bin/sleep", "cmdline_options": "9999", "user": "kit"},
+        # The agent starts a login shell, and the kit kills it. Root's shell would read the developer's own profile:
+        # a killed `pyenv init` leaves a lock, for which each later login waits a minute.
+        preparation="useradd --no-log-init --home-dir / --shell /bin/sh kit",
+    ),
     "ocf-replicated:": Case(
         member="heartbeat:redis",
         properties={"config": f"{REDIS_FOLDER}/redis.conf"},
