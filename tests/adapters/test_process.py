@@ -324,11 +324,11 @@ async def test_launcher_helper_kills_programs_when_the_lease_expires(tmp_path: P
     """A stopped host and a stopped sentinel end no program, while another node already starts the group."""
     page = LeaseWriter(tmp_path / "lease")
     page.write(1, boot_time_s() + 60.0)
-    launcher = Launcher(tmp_path / "lease", 0.1)
+    launcher = Launcher(tmp_path / "lease")
     try:
         process = await launcher.launch(launch("sleep", "86400"), grant)
         until_s = boot_time_s() + 0.4
-        page.write(1, until_s)
+        page.write(1, until_s, end_limit_s=0.1)
         await finish(process)
         assert boot_time_s() >= until_s, "not before the lease is over"
         page.write(2, boot_time_s() + 60.0)

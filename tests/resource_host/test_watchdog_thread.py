@@ -26,13 +26,13 @@ class Watched:
 
     def __init__(self, folder: Path, loop: asyncio.AbstractEventLoop) -> None:
         self.page = LeaseWriter(folder / "lease")
-        self.page.write(1, LONG_S)
+        self.page.write(1, LONG_S, end_limit_s=0.15)
         self.loop = loop
         self.calls = CallTable()
         self.reported: list[set[str]] = []
         lease = LeaseReader(folder / "lease")
         self.keeper = WatchdogThread(
-            loop, self.calls, lease, 0.15, folder / "offender", lambda over: self.reported.append(set(over))
+            loop, self.calls, lease, folder / "offender", lambda over: self.reported.append(set(over))
         )
 
     def check(self, now_s: float = NOW_S) -> list[set[str]]:

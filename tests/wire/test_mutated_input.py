@@ -34,7 +34,8 @@ from quorate.api.inputs import read_body
 from quorate.control.backup.restore_checks import object_problems
 from quorate.control.backup.restore_selection import read_contents
 from quorate.control.execution.names import unknown_name
-from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
+from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
+from quorate.core.authority.timings import FAST
 from quorate.core.network.sessions import Envelope
 from quorate.core.quorum.member_health import durations, line_with_cause
 from quorate.model import keys
@@ -186,7 +187,8 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         channel.decode,
         (
             channel.encode(channel.MemberProgress(MemberLog("a", 1), in_use=True, led=True)),
-            channel.encode(channel.Pace(1, 2)),
+            channel.encode(channel.Pace(FAST, {2: (50.0, 150.0)})),
+            channel.encode(SuspendLimits((GroupLimit("g", 60.0, ("r",)),))),
         ),
         (channel.BadLine,),
     ),

@@ -29,7 +29,18 @@ JOB_LIMIT_S: Final = 86_400.0
 RETRY_S: Final = 0.05
 
 _STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
-_STATE: Final = ("Id", "LoadState", "ActiveState", "SubState", "Result", "MainPID", "Slice", "StatusText", "Job")
+_STATE: Final = (
+    "Id",
+    "LoadState",
+    "ActiveState",
+    "SubState",
+    "Result",
+    "MainPID",
+    "Slice",
+    "StatusText",
+    "Job",
+    "WatchdogUSec",
+)
 _FAILED_COMMAND: Final = re.compile(r"ignore_errors=no ;.* status=[1-9]")
 _NOT_REACHED: Final = re.compile(
     "Failed to (connect|get D-Bus)|Connection (reset|refused|timed out)|not connected|connection terminated"
@@ -60,6 +71,8 @@ class UnitStatus(LocalValue):
     """True if systemd is going to start, stop or restart the unit."""
     text: str
     """What the program of the unit last told systemd about its state."""
+    has_watchdog: bool = False
+    """True if systemd kills the running unit when it gives no sign of life for a while (`WatchdogSec=`)."""
 
     @property
     def exists(self) -> bool:
@@ -116,6 +129,7 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
         stop_has_failed=found["ActiveState"] == "failed" and (command_failed or found["Result"] == "timeout"),
         has_job=found["Job"] not in {"", "0"},
         text=found["StatusText"],
+        has_watchdog=found["WatchdogUSec"] not in {"", "0", "infinity"},
     )
 
 

@@ -71,6 +71,12 @@ class Backend(Protocol):
     def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
         """Return a command for this computer that runs the command `words` on the machine."""
 
+    def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
+        """Return a command that starts a service on the machine, and does not wait for its end.
+
+        If possible, the service is alone in a control group that is delegated to it, as systemd would start it.
+        """
+
     def execution_target(self, machine: Machine) -> commands.ExecutionTarget:
         """Return the control group and namespaces that a process must join to run on the machine."""
 
@@ -137,7 +143,7 @@ def start(backend: Backend, machine: Machine, words: Sequence[str], log: Path) -
     """
     with log.open("ab") as file:
         subprocess.Popen(  # the program ends with its machine; no process waits for its end
-            backend.command(machine, ("setsid", "--fork", *words)),
+            backend.service_command(machine, words),
             env=backend.environment(machine),
             stdin=subprocess.DEVNULL,
             stdout=file,

@@ -70,6 +70,10 @@ class Loopback:
         self.execution_target(machine)
         return list(words)
 
+    def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
+        """Return a command that starts `words` on the machine, and does not wait for its end."""
+        return self.command(machine, ("setsid", "--fork", *words))
+
     def execution_target(self, machine: Machine) -> ExecutionTarget:
         """Return an empty target, because there are no namespaces to join.
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
@@ -109,6 +110,14 @@ class Namespaces:
         """Return a command that joins the machine's control group, enters all its namespaces and runs `words`."""
         target = str(self.execution_target(machine).first_process)
         return _join(self._commands_of(machine), ("nsenter", "--target", target, *_EVERYTHING, "--", *words))
+
+    def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
+        """Return a command that starts `words` on the machine, in a new control group that is delegated to it."""
+        if self._has_systemd(machine):
+            return self.command(machine, ("setsid", "--fork", *words))
+        group = Path(tempfile.mkdtemp(prefix="service-", dir=self._group_of(machine)))
+        os.setxattr(group, "trusted.delegate", b"1")
+        return self.command(machine, ("setsid", "--fork", *_join(group, words)))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
         """Return the machine's control group and first process. Raise LabError if the machine is frozen."""

@@ -90,6 +90,10 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     stopped_at_s: float = 0.0
     """When the former incarnation of the node lost its right to run resources. The wall time in seconds, on the same
     clock as `at_s`. Only people see it. 0.0 means unknown."""
+    lease_ms: int = 0
+    """The longest lease on which this incarnation may rely (rule 17). 0 if the node is down."""
+    ending_ms: int = 0
+    """The longest time that this incarnation may take to end its resources after its lease."""
 
 
 class NodeFailures(Value, frozen=True, kw_only=True):
@@ -126,6 +130,9 @@ class JoinRequest(Value, frozen=True, kw_only=True):
     """The wall time of the request in seconds, by the clock of the node that asks. Only people see this time."""
     stopped_at_s: float = 0.0
     """When the former incarnation of the node lost its right to run resources, see `MemberRecord.stopped_at_s`."""
+    lease_ms: int = 0
+    ending_ms: int = 0
+    """The times with which the incarnation begins. The coordinator copies them into the member record."""
     software: Software = Software()
     """The software that the node runs now. The coordinator admits only nodes with compatible software (behaviours 02
     §2.1)."""

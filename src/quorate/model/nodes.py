@@ -150,6 +150,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     id: str
     description: str = ""
     profile: str = "default"
+    lease_ms: int = 0
     networks: dict[str, str] = {}
     """The subnet of each network between the nodes, by name. Every node must have an address in every subnet."""
     client_networks: dict[str, str] = {}

@@ -15,6 +15,7 @@ from pathlib import Path
 from quorate.adapters.process.capabilities import NEVER_NEEDED
 from quorate.adapters.process.kernel import give_up_capabilities
 from quorate.resource_host.runner import Runner
+from quorate.resource_host.running_loop import RunningLoop
 from quorate.resource_host.settings import HostSettings
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage
@@ -43,9 +44,6 @@ def _settings(arguments: list[str]) -> HostSettings:
     )
     parser.add_argument("--guard", default=None, type=_optional, help="name of the address guard's tables, or -")
     parser.add_argument(
-        "--end-limit-ms", default=150, type=int, help="time to end everything after the lease has expired, in ms"
-    )
-    parser.add_argument(
         "--secret-keys", default="/nowhere", type=Path, help="path of the node's keys for secret properties"
     )
     parser.add_argument(
@@ -64,7 +62,6 @@ def _settings(arguments: list[str]) -> HostSettings:
         lease=given.lease,
         holdings=given.holdings,
         guard=given.guard,
-        end_limit_s=given.end_limit_ms / 1000,
         secret_keys=given.secret_keys,
         heartbeat_keys=given.heartbeat_keys,
         replicas=given.replicas,
@@ -89,4 +86,5 @@ async def _serve(settings: HostSettings) -> None:
 if __name__ == "__main__":
     with contextlib.suppress(OSError):  # a container may forbid the call
         give_up_capabilities(NEVER_NEEDED)  # programs of resources get all capabilities again when they start
-    asyncio.run(_serve(_settings(sys.argv[1:])))
+    with asyncio.Runner(loop_factory=RunningLoop) as loop:
+        loop.run(_serve(_settings(sys.argv[1:])))

@@ -4,9 +4,9 @@
 refuses commands that are older than the newest one. Each resource has its own instance with a state machine. A resource
 host does not know groups, dependencies or policies: it carries out commands as long as the lease is valid.
 
-If the service disconnects, the resources go on. When the lease is over, every resource is ended at once, and no
-resource comes online until there is a new lease. After SIGTERM, the resource host ends all resources and exits with
-status 0.
+If the service disconnects, the resources go on. When the lease is over, the sentinel freezes the resource host.
+Otherwise every resource is ended at once, and no resource comes online until there is a new lease. After SIGTERM, the
+resource host ends all resources and exits with status 0.
 
 The resource host first starts its process helper, then the watchdog thread, then the server. When it stops, the server
 refuses commands, and all resources end. Then every program that is left is killed, and the process helper ends. The
@@ -56,7 +56,7 @@ from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.type_code import readable
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_agent
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import boot_time_s, count_pauses, paused_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
@@ -65,9 +65,6 @@ from quorate.wire import host_channel as channel
 from quorate.wire.holdings import OtherHolding
 from quorate.wire.host_names import OWN_PREFIX
 from quorate.wire.lease_page import LeaseReader
-
-HELPER_SLACK_S: Final = 0.01
-"""Seconds that the process helper waits longer than the resource host itself before it kills all programs."""
 
 CLOSE_LIMIT_S: Final = 5.0
 """Seconds that a host which ends waits for the resources that are being closed."""
@@ -82,6 +79,11 @@ class Runner:
     def __init__(self, settings: HostSettings) -> None:
         """Start the process helper, which starts programs. Raises OSError and BadLeasePage."""
         self._settings = settings
+        self._lease = lease = LeaseReader(settings.lease) if settings.lease is not None else None
+        if lease is not None:
+            before_s = lease.read().suspended_s
+            count_pauses(lambda: lease.read().suspended_s - before_s)
+        self._paused_s = 0.0
         self.calls = CallTable()
         self.known_secrets = KnownSecrets()
         self._instances: dict[str, Instance] = {}
@@ -98,7 +100,7 @@ class Runner:
         self._highest_tokens: dict[str, int] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._stopping = asyncio.Event()
-        self._launcher = Launcher(settings.lease, settings.end_limit_s + HELPER_SLACK_S)
+        self._launcher = Launcher(settings.lease)
         self._own_code: OwnCode | None = None
         if settings.name.startswith(OWN_PREFIX):  # after the start of the helper, which has no such limits
             self._own_code = OwnCode(settings.socket.with_suffix(".group"))
@@ -106,10 +108,10 @@ class Runner:
         self._watchdog_thread = WatchdogThread(
             asyncio.get_running_loop(),
             self.calls,
-            LeaseReader(settings.lease) if settings.lease is not None else None,
-            settings.end_limit_s,
+            lease,
             settings.socket.with_suffix(".offender"),
             self._lease_over,
+            self.catch_up,
         )
         self._addresses = AddressTable(settings.guard)
         self._watchdog_thread.periodic_calls.append(self._addresses.refresh)
@@ -245,6 +247,12 @@ class Runner:
         authority = DerivedAuthority(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
         return Facilities(processes, addresses, units, mounts, reservations, HostedValues(ask), authority)
 
+    def catch_up(self) -> None:
+        """End the resources that the sentinel has killed during a suspension, before that looks like their failure."""
+        if self._lease is not None and (total_s := paused_s()) != self._paused_s:
+            self._paused_s = total_s
+            self._lease_over(frozenset(self._instances) - self._lease.spared())
+
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""
         self._requests.release_locks(instance)
@@ -258,6 +266,7 @@ class Runner:
     # ----------------------------------------------------------------------------------------------------------
 
     def _command(self, command: channel.Command, connection: Connection) -> None:
+        self.catch_up()
         match command:
             case channel.Inventory():
                 connection.send(self.inventory())
@@ -485,8 +494,10 @@ class Runner:
         for instance in self._instances.values():
             if instance.resource_id in resources and instance.resource.phase is not phases.Phase.OFFLINE:
                 instance.handle_event(phases.EndWanted("this node's lease has expired"))
-            elif instance.resource_id in resources:
-                self._spawn(instance.end_standby())
+            elif instance.resource_id in resources and instance.replica is not None:
+                ending = start_task(instance.end_standby(), f"end standby {instance.resource_id}")
+                if instance.resource_id not in self._opening:  # the next order must not start it while it ends
+                    self._before_commands(instance.resource_id, ending)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = start_task(work, "command")

@@ -15,7 +15,6 @@ class HostSettings(LocalValue, kw_only=True):
     lease: Path | None
     holdings: Path | None
     guard: str | None
-    end_limit_s: float
     secret_keys: Path
     heartbeat_keys: Path
     """The file with the keys from which the authorities of resources are derived."""

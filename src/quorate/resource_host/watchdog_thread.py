@@ -3,9 +3,12 @@
 The watchdog thread watches the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04
 §1.1). The thread checks them at the end of the lease, and at least every SLEEP_LIMIT_S seconds while a resource runs.
 
-At the end of the lease, the thread orders the event loop to end all resources that were started under that lease. If a
-resource has not ended `end_limit_s` seconds later, the thread ends the resource host. The kernel then also ends the
-programs of the resources.
+At the end of the lease, the sentinel has a moment to freeze this process. After it, the thread orders the event loop to
+end all resources that were started under that lease. If a resource has not ended within the limit on the lease page,
+the thread ends the resource host. The kernel then also ends the programs of the resources.
+
+This process can be frozen between any two steps. So it always reads the clock before the lease: an old time with a new
+lease ends nothing.
 
 The thread also ends the resource host if a call into a resource type exceeds its time limit. The thread also ends the
 resource host if the event loop does not answer for as long as the shortest limit of the running calls. Before the end,
@@ -27,7 +30,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resource_host.lifecycle.calls import CallTable, RunningCall
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import boot_time_s, running_time_s
 from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_OVER
 from quorate.wire.lease_page import LeaseReader
 
@@ -41,6 +44,7 @@ if the machine is suspended.
 IDLE_SLEEP_S: Final = 1.0
 """The time between two checks while no resource runs, in seconds. Only the limits of calls must be checked then."""
 
+FREEZING_CHECK_S: Final = 0.001
 PING_INTERVAL_S: Final = 0.5
 
 
@@ -48,6 +52,7 @@ class WatchdogThread:
     """Ends the resource host if its event loop no longer works.
 
     At the end of the lease, `on_lease_over` is called in the event loop with the ids of the resources that must end.
+    `on_resumed` is called there after a suspension.
     """
 
     def __init__(
@@ -55,28 +60,29 @@ class WatchdogThread:
         loop: asyncio.AbstractEventLoop,
         calls: CallTable,
         lease: LeaseReader | None,
-        end_limit_s: float,
         hanging_call_path: Path,
         on_lease_over: Callable[[frozenset[str]], None],
+        on_resumed: Callable[[], None] = lambda: None,
     ) -> None:
         self._loop = loop
         self._calls = calls
         self._lease = lease
-        self._end_limit_s = end_limit_s
         self._hanging_call_path = hanging_call_path
         self._on_lease_over = on_lease_over
+        self._on_resumed = on_resumed
+        self._suspended_s = 0.0
         self._started_under: dict[str, int] = {}
         """The resources that must end when the lease is over, each with the incarnation under which it was started."""
-        self.periodic_calls: list[Callable[[float, bool], None]] = []
-        """Functions that the watchdog thread calls at each check, with the time, and True if the lease is valid.
+        self.periodic_calls: list[Callable[[float, float], None]] = []
+        """Functions that the watchdog thread calls at each check, with the time and the seconds left of the lease.
 
         These functions must be quick, because the thread checks nothing while they run.
         """
-        self._lease_was_valid = True
+        self._lease_left_s = SLEEP_LIMIT_S
         self._expired: frozenset[str] = frozenset()
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
-        self._ping_answered_s = boot_time_s()
+        self._ping_answered_s = running_time_s()
         self.idle_sleep_s = IDLE_SLEEP_S
         self._stops = False
         self._woken = threading.Event()
@@ -94,7 +100,12 @@ class WatchdogThread:
 
     def lease_is_valid(self) -> bool:
         """Return True if resources may come online now, and may start programs or add addresses."""
-        return self._lease is None or self._lease.read().is_valid_at(boot_time_s())
+        while self._lease is not None:
+            now_s, lease = boot_time_s(), self._lease.read()
+            if not lease.lease_until_s <= now_s < lease.lease_until_s + lease.freezing_s:
+                return lease.is_valid_at(now_s)
+            time.sleep(FREEZING_CHECK_S)  # a refusal would be a failure, although the resource may only be frozen
+        return True
 
     def add_resource(self, resource_id: str) -> None:
         """Note that a resource starts now, so that it must end when the present lease is over."""
@@ -113,10 +124,10 @@ class WatchdogThread:
         while not self._stops:
             now_s = boot_time_s()
             sleep_s = min(SLEEP_LIMIT_S, self.check_lease(now_s))
-            if (hanging_call := self.find_hanging_call(now_s)) is not None:
-                self._deadlock(hanging_call, now_s)
+            if (hanging_call := self.find_hanging_call(running_time_s())) is not None:
+                self._deadlock(hanging_call, running_time_s())
             for periodic_call in self.periodic_calls:
-                periodic_call(now_s, self._lease_was_valid)
+                periodic_call(now_s, self._lease_left_s)
             if self._started_under:
                 time.sleep(sleep_s)  # needs less processor time than a wait for an event
             elif self._woken.wait(self.idle_sleep_s):
@@ -133,18 +144,21 @@ class WatchdogThread:
         started = self._started_under.copy()
         # Each resource belongs to the incarnation under which it was started. When a new incarnation begins, no
         # resource may be running (design §4 rule 3).
-        holds = lease.is_valid_at(now_s)
-        over = frozenset(one for one, under in started.items() if not holds or under != lease.incarnation_hash)
-        self._lease_was_valid = holds and not over
+        if lease.suspended_s != self._suspended_s:
+            self._suspended_s = lease.suspended_s
+            self._call_in_loop(self._on_resumed)
+        waits_s = lease.lease_until_s + lease.freezing_s - now_s
+        over = frozenset(one for one, under in started.items() if waits_s <= 0 or under != lease.incarnation_hash)
+        self._lease_left_s = 0.0 if over else max(0.0, lease.lease_until_s - now_s)
         if not over:
             self._expired = over
-            return max(lease.lease_until_s - now_s, 0.001) if started else SLEEP_LIMIT_S
+            return max(waits_s, 0.001) if started else SLEEP_LIMIT_S
         if not self._expired:
-            self._expired_since_s = now_s
+            self._expired_since_s = now_s - lease.freezing_s
         if over - self._expired:
             self._call_in_loop(lambda: self._on_lease_over(over))
         self._expired = over
-        if now_s > self._expired_since_s + self._end_limit_s:
+        if now_s > self._expired_since_s + lease.end_limit_s:
             _end(
                 EXIT_LEASE_OVER,
                 lambda: _print_error(
@@ -173,7 +187,7 @@ class WatchdogThread:
         return self._calls.longest() or no_call
 
     def _answer_ping(self) -> None:
-        self._ping_answered_s = boot_time_s()
+        self._ping_answered_s = running_time_s()
         self._ping_sent_s = None
 
     def _call_in_loop(self, call: Callable[[], None]) -> None:

@@ -42,6 +42,7 @@ MANIFEST: Final = Manifest(
     description="An IPv4 or IPv6 address that clients use and that moves with its group.",
     resource_class=ResourceClass.NETWORK,
     handle_kinds=("address",),
+    can_be_suspended=True,
     separate_monitor=False,
     can_adopt=True,
     properties=(

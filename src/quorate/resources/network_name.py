@@ -47,6 +47,7 @@ MANIFEST: Final = Manifest(
     display_name="Network Name",
     description="A DNS name that leads clients to the address of the group.",
     handle_kinds=("process",),
+    can_be_suspended=True,
     separate_monitor=False,
     restarts_after_embedded_failure=False,
     properties=(

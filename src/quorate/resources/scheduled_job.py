@@ -45,6 +45,7 @@ MANIFEST: Final = Manifest(
     display_name="Scheduled Job",
     description="A program that runs at certain times, on the node that owns the group.",
     handle_kinds=("process",),
+    can_be_suspended=True,
     separate_monitor=False,
     restarts_after_embedded_failure=False,
     properties=(

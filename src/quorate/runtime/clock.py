@@ -3,8 +3,29 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
+
+_pauses: list[Callable[[], float]] = []
 
 
 def boot_time_s() -> float:
     """Return the seconds since the machine started, including the time in which it was suspended."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def count_pauses(total_s: Callable[[], float]) -> None:
+    """Let `running_time_s` leave out the time in which this process was frozen. `total_s` returns this time."""
+    _pauses[:] = [total_s]
+
+
+def paused_s() -> float:
+    """Return how long this process has been frozen, in seconds. Only a resource host is ever frozen."""
+    return _pauses[0]() if _pauses else 0.0
+
+
+def running_time_s(clock: Callable[[], float] = boot_time_s) -> float:
+    """Return the time of a clock without the time in which this process was frozen. Never compare it with a lease."""
+    while True:
+        before_s, now_s = paused_s(), clock()
+        if paused_s() == before_s:
+            return now_s - before_s

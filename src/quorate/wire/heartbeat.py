@@ -106,7 +106,8 @@ def _written(message: Message, seen_log: MemberLog | None, bits: int) -> bytes:
 
 
 def _message_flags(message: Heartbeat) -> int:
-    return int(message.up) | int(message.acting) << 1 | int(message.log_in_use) << 2 | int(message.log_led) << 3
+    member = int(message.log_in_use) << 2 | int(message.log_led) << 3
+    return int(message.up) | int(message.acting) << 1 | member | int(message.suspended) << 6
 
 
 def _flags(frame: Frame) -> int:
@@ -195,8 +196,9 @@ def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
         log=_log(log),
         log_in_use=bool(flags & 4),
         log_led=bool(flags & 8),
+        suspended=bool(flags & 64),
     )
-    return heartbeat, _log(seen_log), flags >> 4
+    return heartbeat, _log(seen_log), flags >> 4 & 3
 
 
 def _check_whole(*values: object) -> None:

@@ -54,6 +54,8 @@ class UnitHolding:
 
     unit: str
     control_group: str
+    may_freeze: bool = False
+    """True if the unit has started, and systemd would not kill it while it is frozen."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,8 +166,8 @@ def holding_from_json(value: object) -> Holding:
             return AddressHolding(index, address, prefix_length)
         case {"kind": "control_group", "folder": str(folder)}:
             return ControlGroupHolding(folder)
-        case {"kind": "unit", "unit": str(unit), "control_group": str(control_group)}:
-            return UnitHolding(unit, control_group)
+        case {"kind": "unit", "unit": str(unit), "control_group": str(control_group), **more}:
+            return UnitHolding(unit, control_group, more.get("may_freeze") is True)
         case {"kind": "file_system", "device": str(device), "number": int(number)}:
             return FileSystemHolding(device, number)
         case {"kind": "network_file_system", "source": str(source)}:

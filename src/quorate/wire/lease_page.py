@@ -1,6 +1,6 @@
 """Read and write the small memory page in which the sentinel tells resource hosts the end of the lease (design §2(a)).
 
-The page has two slots of (sequence, incarnation, lease_until, check). The writer fills the slot with the lower
+The page has two slots, each with a sequence, a `Lease` and a check. The writer fills the slot with the lower
 sequence, so that the other slot stays complete while the writer works. A reader uses the complete slot with the higher
 sequence. A slot is complete if its check is the exclusive-or of its other words. With two slots, readers never wait. If
 the writer is killed while it writes, readers still see the former value.
@@ -11,22 +11,27 @@ restarts. The sentinel loads this module, so this module uses only Python's stan
 
 from __future__ import annotations
 
+import functools
 import mmap
+import operator
 import os
 import struct
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 MAGIC: Final = b"QLEASE\x00\x00"
-VERSION: Final = 1
-PAGE_BYTES: Final = 128
+VERSION: Final = 2
+PAGE_BYTES: Final = 256
+ADDRESS_LIFETIME_S: Final = 10.0
+"""Seconds after the end of the lease until the kernel removes a service address that nobody has extended."""
 
 _HEADER = struct.Struct("<8sQ")
-_SLOT = struct.Struct("<QQdQ")
-_BITS = struct.Struct("<Q")
-_FLOAT = struct.Struct("<d")
-_SLOT_OFFSETS: Final = (32, 64)
+_CONTENT = struct.Struct("<QQdddd")
+_WORDS = struct.Struct("<7Q")
+"""The content of a slot as whole numbers, and its check."""
+_SLOT_OFFSETS: Final = (64, 128)
 _SALT: Final = 0x51554F5241544531  # a slot with only zeros must not look complete
 
 
@@ -40,6 +45,12 @@ class Lease:
 
     incarnation_hash: int
     lease_until_s: float
+    freezing_s: float = 0.0
+    """For so many seconds after the end of the lease, the sentinel may freeze the reader instead of ending it."""
+    end_limit_s: float = 0.0
+    """So many seconds after the end of the lease, a reader that still runs must have ended its resources."""
+    suspended_s: float = 0.0
+    """How long the resource hosts have been frozen since the boot of the machine, in seconds."""
 
     def is_valid_at(self, now_s: float) -> bool:
         """Return True if resources may run on this node at the time `now_s`."""
@@ -58,17 +69,38 @@ def incarnation_hash(incarnation: str) -> int:
     return value
 
 
-def _check(sequence: int, incarnation: int, lease_until_s: float) -> int:
-    (bits,) = _BITS.unpack(_FLOAT.pack(lease_until_s))
-    return int(sequence ^ incarnation ^ bits ^ _SALT)
+def address_lifetime_s(lease_left_s: float) -> float:
+    """Return the lifetime of a service address. A machine that stands still within its lease must not lose it."""
+    return ADDRESS_LIFETIME_S + lease_left_s
+
+
+def _slot(sequence: int, lease: Lease) -> bytes:
+    times = lease.lease_until_s, lease.freezing_s, lease.end_limit_s, lease.suspended_s
+    content = _CONTENT.pack(sequence, lease.incarnation_hash, *times)
+    words = _WORDS.unpack(content.ljust(_WORDS.size, b"\0"))[:-1]
+    return _WORDS.pack(*words, functools.reduce(operator.xor, words, _SALT))
 
 
 def _read_slot(page: mmap.mmap, offset: int) -> tuple[int, Lease] | None:
     """Return the sequence and the lease of a slot, or None if the slot is not complete."""
-    sequence, incarnation, lease_until_s, check = _SLOT.unpack_from(page, offset)
-    if check != _check(sequence, incarnation, lease_until_s):
+    return _decoded(page[offset : offset + _WORDS.size])
+
+
+@functools.lru_cache(maxsize=4)  # the clock of a resource host reads the page much more often than it changes
+def _decoded(slot: bytes) -> tuple[int, Lease] | None:
+    if functools.reduce(operator.xor, _WORDS.unpack(slot)) != _SALT:
         return None
-    return sequence, Lease(incarnation, lease_until_s)
+    sequence, *lease = _CONTENT.unpack_from(slot)
+    return sequence, Lease(*lease)
+
+
+def _newest(page: mmap.mmap) -> tuple[int, Lease]:
+    slots = [slot for offset in _SLOT_OFFSETS if (slot := _read_slot(page, offset)) is not None]
+    return max(slots, key=lambda slot: slot[0], default=(0, NO_LEASE))
+
+
+def _spared_path(page: Path) -> Path:
+    return page.with_name(f"{page.name}.spared")
 
 
 class LeaseWriter:
@@ -86,16 +118,25 @@ class LeaseWriter:
         _HEADER.pack_into(self._page, 0, MAGIC, VERSION)
         slots = [_read_slot(self._page, offset) for offset in _SLOT_OFFSETS]
         sequences = [slot[0] if slot is not None else 0 for slot in slots]
-        self._sequence = max(sequences)
+        self._sequence, self._lease = _newest(self._page)
         self._next_slot = sequences.index(min(sequences))
+        self._spared = _spared_path(path)
 
-    def write(self, incarnation_hash: int, lease_until_s: float) -> None:
+    def write(
+        self, incarnation_hash: int, lease_until_s: float, *, freezing_s: float = 0.0, end_limit_s: float = 0.0
+    ) -> None:
         """Write the end of the lease to the page. A time in the past ends the lease at once."""
-        self._sequence += 1
-        check = _check(self._sequence, incarnation_hash, lease_until_s)
-        _SLOT.pack_into(
-            self._page, _SLOT_OFFSETS[self._next_slot], self._sequence, incarnation_hash, lease_until_s, check
-        )
+        self._write(Lease(incarnation_hash, lease_until_s, freezing_s, end_limit_s, self._lease.suspended_s))
+
+    def note_suspension(self, frozen_s: float, spared: Iterable[str]) -> None:
+        """Tell the frozen resource hosts how long they were frozen, and which resources go on. Raises OSError."""
+        self._spared.write_text(" ".join(spared))
+        self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
+
+    def _write(self, lease: Lease) -> None:
+        self._sequence, self._lease = self._sequence + 1, lease
+        offset = _SLOT_OFFSETS[self._next_slot]
+        self._page[offset : offset + _WORDS.size] = _slot(self._sequence, lease)
         self._next_slot = 1 - self._next_slot
 
     def close(self) -> None:
@@ -118,11 +159,18 @@ class LeaseReader:
         magic, version = _HEADER.unpack_from(self._page, 0)
         if magic != MAGIC or version != VERSION:
             raise BadLeasePage(f"{path} is not a lease page of version {VERSION}")
+        self._spared = _spared_path(path)
 
     def read(self) -> Lease:
         """Return the newest complete lease in the page, or NO_LEASE if no lease was ever written."""
-        slots = [slot for offset in _SLOT_OFFSETS if (slot := _read_slot(self._page, offset)) is not None]
-        return max(slots, key=lambda slot: slot[0])[1] if slots else NO_LEASE
+        return _newest(self._page)[1]
+
+    def spared(self) -> frozenset[str]:
+        """Return the ids of the resources that were only frozen in the last suspension. All others were killed."""
+        try:
+            return frozenset(self._spared.read_text().split())
+        except OSError:
+            return frozenset()
 
     def close(self) -> None:
         """Remove the page from the memory of this process."""

@@ -11,7 +11,8 @@ import json
 from dataclasses import dataclass, field
 from typing import Any, Final, Protocol
 
-from quorate.core.authority.messages import Heard, Order, Peer, Renewal, Report, Unsettled
+from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
+from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import MemberLog
 
@@ -39,14 +40,13 @@ class Peers:
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """The service tells the sentinel the heartbeat interval, and after how many missed heartbeats a node is suspected.
+    """The service tells the sentinel the timings of heartbeats. The length of the lease comes with each `Order`.
 
-    `delay_ms` and `threshold` apply within a subnet; 0 means the value of the profile. `peers` has the heartbeat
-    interval and the suspicion time (S) for each node, in milliseconds.
+    `timings` apply within a subnet. `peers` has the heartbeat interval and the suspicion time (S) for each node, in
+    milliseconds.
     """
 
-    delay_ms: int
-    threshold: int
+    timings: Timings
     peers: dict[int, tuple[float, float]] = field(default_factory=dict)
 
 
@@ -183,11 +183,14 @@ class Processes:
     running: dict[str, int]
     request: str = ""
     """The id of the request for which the sentinel last replaced its program."""
+    cannot_suspend: str = ""
+    """Why this node ends all its groups when its lease expires; empty if it can suspend them."""
 
 
 ToSentinel = (
     Order
     | Renewal
+    | SuspendLimits
     | Progress
     | Peers
     | Pace
@@ -237,7 +240,8 @@ def _unsettled(raw: list[dict[str, Any]]) -> tuple[Unsettled, ...]:
 
 def _order(raw: dict[str, Any]) -> Order:
     lists = {name: _peers(raw[name]) for name in ("acknowledge", "admitting", "required", "watched", "members")}
-    return Order(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"])})
+    times = None if raw["lease_times"] is None else LeaseTimes(*map(float, raw["lease_times"]))
+    return Order(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
 
 
 def _heard(raw: dict[str, Any]) -> Heard:
@@ -262,6 +266,7 @@ def _report(raw: dict[str, Any]) -> Report:
             "silent": _peers(raw["silent"]),
             "unsettled": _unsettled(raw["unsettled"]),
             "order": _order(raw["order"]) if raw["order"] is not None else None,
+            "suspended": None if raw["suspended"] is None else tuple(raw["suspended"]),
         }
     )
 
@@ -277,6 +282,11 @@ def decode(line: bytes) -> ToSentinel | ToService:
                 return _report(raw)
             case "Renewal":
                 return Renewal(**raw)
+            case "SuspendLimits":
+                groups = (
+                    GroupLimit(str(one), float(most_s), tuple(map(str, own))) for one, most_s, own in raw["groups"]
+                )
+                return SuspendLimits(tuple(groups))
             case "Progress":
                 return Progress()
             case "Peers":
@@ -288,8 +298,7 @@ def decode(line: bytes) -> ToSentinel | ToService:
                 )
             case "Pace":
                 return Pace(
-                    int(raw["delay_ms"]),
-                    int(raw["threshold"]),
+                    Timings(**{name: float(seconds) for name, seconds in raw["timings"].items()}),
                     {
                         int(node): (float(beat), float(silence))
                         for node, (beat, silence) in raw.get("peers", {}).items()
@@ -325,7 +334,7 @@ def decode(line: bytes) -> ToSentinel | ToService:
                 return StopNode()
             case "Processes":
                 running = {str(name): int(pid) for name, pid in raw["running"].items()}
-                return Processes(running, str(raw.get("request", "")))
+                return Processes(running, str(raw["request"]), str(raw["cannot_suspend"]))
             case _:
                 raise BadLine(f"unknown message {kind!r}")
     except (ValueError, TypeError, KeyError, AttributeError, ArithmeticError, RecursionError) as problem:

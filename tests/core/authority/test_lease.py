@@ -32,7 +32,7 @@ def beat(sender: Peer, *, epoch: int = 4, acting: bool = False, sent_at: float =
 
 def test_lease_counts_from_the_time_when_its_request_was_sent() -> None:
     lease = member()
-    assert lease.acknowledged(ack(LEADER, 1.0), 1.3) == (LeaseMoved("1.a", 1.0 + L),)
+    assert lease.acknowledged(ack(LEADER, 1.0), 1.3) == (LeaseMoved("1.a", 1.0 + L, lease.timings.ending_s),)
     assert lease.valid(1.0 + L - 0.001)
     assert not lease.valid(1.0 + L)
 

@@ -55,6 +55,10 @@ class QuietHost(ResourceHost):
         self.moved.set()
 
     @override
+    def catch_up(self) -> None:
+        pass
+
+    @override
     def replica_file(self, resource_id: str) -> Path:
         return self.replica_folder / f"{resource_id}.json"
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.authority.messages import Order, Renewal, Report
+from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from simulator.fault_effects import Troubles
 from simulator.local_socket import Pipe
 from simulator.machine import Machine
+
+ToSentinel = Order | Renewal | SuspendLimits | None
 
 
 class Channel:
@@ -26,14 +28,14 @@ class Channel:
         troubles: Troubles,
         on_connect: Callable[[], None],
         on_report: Callable[[Report], None],
-        on_message: Callable[[Order | Renewal | None], None],
+        on_message: Callable[[ToSentinel], None],
     ) -> None:
         self.connected = False
         self._machine = machine
         self._troubles = troubles
         self._on_connect = on_connect
         self._up: Pipe[Report] = Pipe(machine, delay_s, "service", on_report)
-        self._down: Pipe[Order | Renewal | None] = Pipe(machine, delay_s, "sentinel", on_message)
+        self._down: Pipe[ToSentinel] = Pipe(machine, delay_s, "sentinel", on_message)
 
     def connect(self) -> None:
         """Connect the sentinel with a new service, and send the new service a first report."""
@@ -77,7 +79,7 @@ class Channel:
         else:
             self._up.send(report)
 
-    def send(self, message: Order | Renewal | None) -> None:
+    def send(self, message: ToSentinel) -> None:
         """Send an order, a renewal or only a sign of progress (None) from the service to the sentinel."""
         if self.connected and not (message is None and self._down.waits):
             self._down.send(message)

@@ -101,6 +101,7 @@ class SimCluster:
                 incarnations=incarnations,
                 sessions=sessions,
                 on_stop=self.stopped,
+                on_kill=self._killed,
                 on_end_all=self.ends,
             )
             disks[n] = self.nodes[n].disk
@@ -110,6 +111,11 @@ class SimCluster:
     def now(self) -> float:
         """The true time."""
         return self.timeline.now
+
+    def suspend_limit_s(self, group: str) -> int:
+        """Return the property `suspend_limit_s` of a group."""
+        limits = self.options.suspend_limits_s
+        return limits[(int(group.removeprefix("g")) - 1) % len(limits)]
 
     def _quorum_at(self) -> int:
         """Return the node that runs the quorum resource's member; 0 if no node runs it."""
@@ -148,6 +154,7 @@ class SimCluster:
                 auto_failback_type=g % 2,
                 failover_threshold=1000,
                 required_proof=self.options.required_proof,
+                suspend_limit_s=self.suspend_limit_s(group),
                 anti_affinity_class_names=("rivals",) if group in self.checker.rivals else (),
                 anti_affinity_enforced=group == "g1" and group in self.checker.rivals,
             )
@@ -161,6 +168,7 @@ class SimCluster:
                     group=group,
                     depends_on=((f"{group}a",),) if r == "b" else (),
                     restart_threshold=1000,
+                    can_be_suspended=True,
                     retry_period_on_failure_ms=5000,
                     stop_failure_action=self.options.stop_failure_action,
                 )
@@ -176,13 +184,19 @@ class SimCluster:
 
     def ends(self, node: SimNode, reason: str) -> None:
         """Check that a sentinel that ends all its resources has a reason."""
-        self.trace(node.number, f"ends all its resources: {reason}")
+        self.trace(node.number, f"ends or freezes all its resources: {reason}")
         text = f"node {node.number} ended all its resources at {self.now:.3f} s: {reason}"
         leaves = node.service.loop is not None and node.service.loop.membership.leaving
         if node.service.ready and self.troubles.needless(node.number, reason, leaves=leaves):
             self.checker.needless.append(text)
         elif self.options.nothing_ends and not self.troubles.affected(node.number):
             self.checker.needless.append(f"{text} (no fault affected the node)")
+
+    def _killed(self, node: SimNode, group: str) -> None:
+        """Check that a short silence of all networks kills no group that allows a suspension (promise 3)."""
+        allows = self.options.can_suspend and self.options.required_proof == "lease"
+        if allows and self.troubles.must_go_on(self.suspend_limit_s(group)):
+            self.checker.needless.append(f"node {node.number} killed group {group} at {self.now:.3f} s after a silence")
 
     def stopped(self, node: SimNode, group: str) -> None:
         """Check that a resource host that stops an online resource has a reason."""

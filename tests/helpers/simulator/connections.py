@@ -52,6 +52,8 @@ class Media:
         self.small_ports: set[tuple[int, str]] = set()
         """Pairs of node and network whose switch port drops large packets."""
         self.witness_cut: set[int] = set()
+        self.unplugged: set[int] = set()
+        """Nodes that have no link on any network."""
         self.nodes = nodes
         self._quorum_at = quorum_at
         self.networks = networks
@@ -79,6 +81,7 @@ class Media:
     def heal(self) -> None:
         """Restore every path between nodes, and the nodes' access to the database."""
         self._cuts.clear()
+        self.unplugged.clear()
         self.lag.clear()
         self.heartbeats_blocked.clear()
         self.small_ports.clear()
@@ -96,6 +99,8 @@ class Media:
         """Return True if a datagram from `sender` to `receiver` would arrive over `network`."""
         if (sender, receiver) in self.heartbeats_blocked or (large and self._too_small(sender, receiver, network)):
             return False
+        if sender in self.unplugged or receiver in self.unplugged:
+            return False
         return (sender, receiver, network) not in self._cuts and receiver in self.alive
 
     def _too_small(self, one: int, other: int, network: str) -> bool:
@@ -108,7 +113,7 @@ class Media:
         """
         if one == other:
             return one in self.alive
-        if one not in self.alive or other not in self.alive:
+        if one not in self.alive or other not in self.alive or one in self.unplugged or other in self.unplugged:
             return False
         networks = self.networks
         if self.small_ports:  # the route of the connections matters only if a port drops large packets
@@ -157,9 +162,12 @@ class Media:
 
     def _majority(self, node: int, now: float) -> bool:
         reached = sum(self._members_at(other, now) for other in self.nodes if self.connected(node, other))
-        reached += int(self._witness and node not in self.witness_cut)
+        reached += int(self._witness and self._reaches_witness(node))
         voters = len(self.nodes) + int(self._quorum_at is not None or self._witness)
         return reached >= voters // 2 + 1
+
+    def _reaches_witness(self, node: int) -> bool:
+        return node not in self.witness_cut and node not in self.unplugged
 
     def _lose(self, now: float) -> None:
         self.leader = 0
@@ -186,7 +194,7 @@ class Media:
     def _with_quorum_member(self, node: int) -> bool:
         """Return True if the member of the quorum resource or of the witness host votes for `node`."""
         at = self._quorum_at() if self._quorum_at is not None else 0
-        return bool(at and self.connected(node, at)) or (self._witness and node not in self.witness_cut)
+        return bool(at and self.connected(node, at)) or (self._witness and self._reaches_witness(node))
 
     def knows_no_leader(self, now: float) -> bool:
         """Return True if the members of the database have noticed that they have no leader."""

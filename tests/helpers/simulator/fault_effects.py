@@ -32,6 +32,7 @@ class Troubles:
         self._affected_until = dict.fromkeys(numbers, 0.0)
         self._interrupted_until = dict.fromkeys(self._affected_until, 0.0)
         self._cut_until = dict.fromkeys(self._affected_until, 0.0)
+        self._silence_s: float | None = None
         self._failed: dict[tuple[str, int], float] = {}
 
     # ---------------------------------------------------------------- faults
@@ -51,6 +52,10 @@ class Troubles:
         for n in nodes:
             self._cut_until[n] = self._timeline.now + RECOVERY_FACTOR * self._timings.takeover_bound_s
 
+    def silence(self, for_s: float | None) -> None:
+        """Record that a silence of all networks is the only fault now. None means that another fault has come."""
+        self._silence_s = for_s
+
     def failed(self, group: str, node: int) -> None:
         """Record that a resource of the group ended on `node` although nobody asked for its end."""
         self._failed[group, node] = self._timeline.now
@@ -60,6 +65,10 @@ class Troubles:
     def affected(self, node: int) -> bool:
         """Return True if a fault affects the node, or affected it a short time ago."""
         return self._timeline.now < self._affected_until[node]
+
+    def must_go_on(self, suspend_limit_s: float) -> bool:
+        """Return True if the only fault is a silence of all networks, which a group with this limit must survive."""
+        return self._silence_s is not None and self._silence_s + self._timings.takeover_bound_s < suspend_limit_s
 
     def had_failed(self, group: str, node: int) -> bool:
         """Return True if a resource of the group failed on `node` within the last seconds."""

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from quorate.model import keys
-from quorate.model.base import decode, encode
+from quorate.model.base import decode, encode, replace
+from quorate.model.nodes import ClusterSpec
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
 from simulator.cluster import SimCluster
@@ -14,7 +16,7 @@ from simulator.options import Fault, FaultKind
 
 TO_ALL: Final[tuple[FaultKind, ...]] = (
     *("heal", "stall_store", "elect", "cut_store", "stop_member", "move_group", "power_off_all", "cut_storage"),
-    *("replay_heartbeats", "block_heartbeats"),
+    *("replay_heartbeats", "block_heartbeats", "silence"),
 )
 CUTS: frozenset[FaultKind] = frozenset({"cut", "cut_one_way", "cut_network", "partition"})
 
@@ -22,7 +24,13 @@ CUTS: frozenset[FaultKind] = frozenset({"cut", "cut_one_way", "cut_network", "pa
 def inject(cluster: SimCluster, fault: Fault) -> None:
     """Inject a fault into the simulated cluster, and record which nodes the fault affects."""
     cluster.trace(0, f"fault: {fault.kind} {fault.nodes} {fault.duration_s:.2f} s {fault.network}")
+    if fault.kind == "change_lease":  # this is no trouble, so it is no reason for any outage
+        _change_lease(cluster, *fault.lease)
+        return
     cluster.disturb(fault.duration_s)
+    if fault.kind not in {"heal", "power_on"}:
+        is_alone = fault.kind == "silence" and cluster.options.nothing_ends and not cluster.options.storage
+        cluster.troubles.silence(fault.duration_s if is_alone and cluster.whole() else None)
     if cluster.options.nothing_ends and fault.kind not in {"heal", "power_on"} and not cluster.whole():
         cluster.counts[(0, "trouble came to a cluster that was not whole")] += 1
         cluster.troubles.affect(cluster.nodes, fault.duration_s)
@@ -117,8 +125,28 @@ def _to_all(cluster: SimCluster, fault: Fault) -> None:
             cluster.attacker.replay()
         case "block_heartbeats":
             _block_heartbeats(cluster, fault)
+        case "silence":
+            _silence(cluster, fault)
         case _:
             pass
+
+
+def _silence(cluster: SimCluster, fault: Fault) -> None:
+    """Take all nodes off all networks. They return one after the other, the last one at the end of the fault."""
+    media = cluster.media
+    media.unplugged |= set(fault.nodes)
+    cluster.troubles.cut(fault.nodes)
+    for later, node in enumerate(reversed(fault.nodes)):
+        early_s = fault.apart_s * later / max(1, len(fault.nodes) - 1)
+        cluster.at(cluster.now + fault.duration_s - early_s, partial(media.unplugged.discard, node))
+    cluster.at(cluster.now + fault.duration_s, lambda: cluster.troubles.cut(fault.nodes))
+
+
+def _change_lease(cluster: SimCluster, profile: str, lease_ms: int) -> None:
+    items = cluster.engine.read(keys=[keys.SPEC_CLUSTER]).items
+    spec = decode(items[0].value, ClusterSpec) if items else ClusterSpec(name="sim", id="sim", quarantine_threshold=0)
+    changed = replace(spec, profile=profile, lease_ms=lease_ms, expulsion_limit=cluster.options.expulsion_limit)
+    cluster.store.execute((), (Put(keys.SPEC_CLUSTER, encode(changed)),))
 
 
 def _block_heartbeats(cluster: SimCluster, fault: Fault) -> None:
@@ -181,7 +209,7 @@ def touched(cluster: SimCluster, fault: Fault) -> set[int]:
             lost = {n for n in hit if fault.duration_s >= _first_suspected_s(cluster, n)}
         case "hang_service":
             return everyone if hit >= everyone else set()  # no node could take over the coordinator's role (rule 12)
-        case "power_off_all":
+        case "power_off_all" | "silence":
             return everyone
         case "cut" | "cut_one_way" | "cut_network" | "partition":
             lost = everyone - _kept(cluster)

@@ -35,6 +35,10 @@ class Machine:
         self.paused_until: dict[ProcessName, float] = {"sentinel": 0.0, "service": 0.0, "host": 0.0, "kernel": 0.0}
         self.lease_until = 0.0
         """The end of the node's lease, which a real node keeps in shared memory."""
+        self.ending_s = 0.0
+        """The time G that belongs to this lease."""
+        self.freezing_s = 0.0
+        """How long a resource host waits after the end of the lease, because the sentinel may freeze it."""
         self._checker = checker
         self._troubles = troubles
         self._clock_stopped_at: float | None = None

@@ -54,11 +54,13 @@ class SimNode(Machine):
         incarnations: Iterator[int],
         sessions: Iterator[int],
         on_stop: Callable[[SimNode, str], None],
+        on_kill: Callable[[SimNode, str], None],
         on_end_all: Callable[[SimNode, str], None],
     ) -> None:
         """Connect the processes. A process gets those that it controls, and reaches the others through functions.
 
-        `on_stop` gets the group of a resource that is stopped, and `on_end_all` the reason why all resources end.
+        `on_stop` gets the group of a resource that is stopped, `on_kill` a group that is killed, and `on_end_all` the
+        reason why all resources end or are frozen.
         """
         super().__init__(timeline, number, rate, offset, checker=checker, troubles=troubles)
         self._media = media
@@ -71,6 +73,7 @@ class SimNode(Machine):
             on_report=lambda reported: self.service.take_host(reported),
             on_break=lambda: self.service.host_contact_lost(),
             on_stop=lambda group: on_stop(self, group),
+            on_kill=lambda group: on_kill(self, group),
         )
         self.disk: MemberDisk = options.parts.disk(
             self,
@@ -206,7 +209,7 @@ class SimNode(Machine):
             return
         self.timeline.trace(self.number, "runs again")
         self._media.alive.add(self.number)
-        if self.clock() < self.lease_until:
+        if self.clock() < self.host.ends_at and self.host.spared is None:
             for (group, _), state in self.host.states.items():
                 if state in RUNNING:
                     self._checker.activated(group, self.number, self.timeline.now)

@@ -9,7 +9,7 @@ import math
 from typing import Literal
 
 from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.timings import DEFAULT, Pace, Timings
+from quorate.core.authority.timings import DEFAULT, LeaseTimes, Pace, Timings
 from quorate.core.quorum.member_age import ANSWER_LIMIT_S
 from quorate.model.base import LocalValue
 from quorate.model.resources.proofs import ProofLevel
@@ -53,6 +53,8 @@ FaultKind = Literal[
     "block_heartbeats",
     "lose_large_packets",
     "put_disk_back",
+    "silence",
+    "change_lease",
 ]
 
 
@@ -64,6 +66,10 @@ class Fault(LocalValue):
     nodes: tuple[int, ...] = ()
     duration_s: float = 0.0
     network: str = ""
+    apart_s: float = 0.0
+    """For a silence: the time between the return of the first node in `nodes` and that of the last one."""
+    lease: tuple[str, int] = ("default", 0)
+    """For a change of the lease: the profile whose ending time is used, and `lease_ms`."""
 
 
 class Chaos(LocalValue):
@@ -81,6 +87,8 @@ class Chaos(LocalValue):
     """How often the sentinel confirms late that all resources have ended."""
     ending_fails: float = 0.0
     """How often the sentinel cannot confirm that all resources have ended, so that a new sentinel starts."""
+    thaw_late: float = 0.0
+    """How often a sentinel is stopped between its decision to resume and the thaw."""
 
 
 ROOM_S = 1.0
@@ -138,6 +146,12 @@ class Options(LocalValue):
     """How many nodes may be declared down before failover is suspended; 0 means no limit."""
     watchdog_s: float = 0.0
     """The time-out in seconds of each node's watchdog; 0.0 if the nodes have no watchdogs."""
+    can_suspend: bool = True
+    """False if the machines cannot freeze processes, so that each node ends its resources with its lease."""
+    suspend_limits_s: tuple[int, ...] = (60,)
+    """The property `suspend_limit_s` of the groups, in turn."""
+    longest_lease: LeaseTimes | None = None
+    """The longest times that a fault of the kind `change_lease` sets; None if there is no such fault."""
     first_at_s: tuple[float, ...] = ()
     """The time at which each node is switched on; empty if all nodes start at the beginning."""
 
@@ -153,8 +167,9 @@ class Options(LocalValue):
 
     @property
     def slowest(self) -> Timings:
-        """The timings with the longest heartbeat interval and the longest suspicion time of any two nodes."""
-        return self.timings.at(self.timings.pace.calmest(*(self.paces(n).slowest for n in range(1, self.nodes + 1))))
+        """The timings with the longest lease, heartbeat interval and suspicion time of any nodes."""
+        timings = self.timings.with_lease(self.longest_lease or self.timings.lease_times)
+        return timings.at(self.timings.pace.calmest(*(self.paces(n).slowest for n in range(1, self.nodes + 1))))
 
     def paces(self, node: int) -> Paces:
         """Return the heartbeat timings between `node` and all other nodes."""

@@ -14,11 +14,15 @@ from quorate.model.base import replace
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Chaos, Fault, Options, recovery_bound_s
 from simulator.profiles import (
+    LONGEST_LEASE,
     any_faults,
+    calm_silences,
     emptied,
     hangs_and_pair_cuts,
     interrupted_joins,
+    lease_changes,
     one_at_a_time,
+    silences_and_cuts,
     storage_faults,
     store_faults,
 )
@@ -38,6 +42,9 @@ RIVALS = 0.4
 
 REPLACEMENT_FRACTION = 0.25
 """The longest time in which a sentinel does not run while its program is replaced, as a part of the lease time."""
+
+SILENCES, LEASE_CHANGES, WITHOUT_FREEZER = 0.45, 0.25, 0.15
+"""The shares of clusters with silences of all networks, with changes of the lease, and that cannot freeze processes."""
 
 SEVERAL_SITES = 0.35
 """The share of clusters with two or three sites. Heartbeats between sites have their own timings."""
@@ -78,7 +85,13 @@ def draw(
     faults: list[Fault] = []
     chaos = 0.0 if calm else chance.choice((0.0, 0.0, 0.1, 0.3))
     least = 0.0
-    if kind < STORE_ONLY:
+    more = random.Random(f"suspension {seed}")
+    has_silences, changes_lease = more.random() < SILENCES, more.random() < LEASE_CHANGES
+    if changes_lease and calm:
+        timings = timings.with_lease(LONGEST_LEASE)  # each fault is repaired before the next one
+    if calm and has_silences:
+        faults, quiet = calm_silences(more, count, timings)
+    elif kind < STORE_ONLY:
         faults = store_faults(chance, quiet)
     elif calm:
         faults, quiet = one_at_a_time(chance, count, timings)
@@ -91,6 +104,10 @@ def draw(
     if kind >= INTERRUPTED:
         chaos, least = 0.7, 0.5
         faults += interrupted_joins(chance, count, quiet, timings)
+    if has_silences and not calm:
+        faults += silences_and_cuts(more, count, quiet, timings)
+    if changes_lease:
+        faults += lease_changes(more, quiet, within)
     faults.append(Fault(quiet, "heal"))
     faults += [Fault(quiet + 0.01 * n, "power_on", (n,)) for n in range(1, count + 1)]
     options = Options(
@@ -113,9 +130,13 @@ def draw(
             executed_late=chaos * chance.uniform(least, 1.0),
             ending_slow=chance.choice((0.0, 0.2)),
             ending_fails=chance.choice((0.0, 0.2)),
+            thaw_late=0.0 if calm else more.choice((0.0, 0.3)),
         ),
         broken_rule=broken_rule,
         nothing_ends=calm,
+        can_suspend=more.random() >= WITHOUT_FREEZER,
+        suspend_limits_s=more.choice(((60,), (60,), (60, 0), (2, 60, 0))),
+        longest_lease=LONGEST_LEASE if changes_lease else None,
         kept_apart=count > 1 and random.Random(f"kept apart {seed}").random() < RIVALS,
         required_proof="fenced" if random.Random(f"proof {seed}").random() < FENCING_REQUIRED else "lease",
     )

@@ -46,6 +46,7 @@ class SimHost:
         on_report: Callable[[State | Inventory], None],
         on_break: Callable[[], None],
         on_stop: Callable[[str], None],
+        on_kill: Callable[[str], None],
     ) -> None:
         self.states: dict[tuple[str, str], ResourceState] = {}
         """The state of each resource, by group and resource."""
@@ -63,14 +64,20 @@ class SimHost:
         """Returns the generation of the service if it is ready for a connection."""
         self._on_break = on_break
         self._on_stop = on_stop
+        self._on_kill = on_kill
+        """Is told each group whose processes are killed with the host, or during a suspension."""
         self._timeline = machine.timeline
         self._tokens: dict[tuple[str, str], int] = {}
         self._alive = False
         self._generation = 0
+        self._connection = 0
         self._broken_until = 0.0
         self._resources_end_at = 0.0
         """The time at which the resources of a dead host have ended at the latest; 0.0 while the host lives."""
         self._looking = False
+        self.spared: frozenset[str] | None = None
+        """The groups whose processes are frozen together with the host; None if the host is not frozen."""
+        self._after_thaw: list[Callable[[], None]] = []
         self._reports: Pipe[State | Inventory] = Pipe(machine, options.channel_delay_s, "service", on_report)
         self._commands: Pipe[tuple[str, Command]] = Pipe(machine, options.channel_delay_s, "host", self._obey)
 
@@ -88,6 +95,10 @@ class SimHost:
 
         The resources of a killed host end at most `within_s` seconds later, even if the host is stopped.
         """
+        self._kill(self._running_groups())
+        if self.spared is not None:
+            self.states.clear()  # they were not active, and never are again
+            self.spared, self._after_thaw = frozenset(), []
         end_at = self._timeline.now + within_s
         self._resources_end_at = min(self._resources_end_at, end_at) if self._resources_end_at else end_at
         self._alive, self._looking = False, False
@@ -100,7 +111,7 @@ class SimHost:
 
     def power_off(self) -> None:
         """End the host and all its resources at once."""
-        self._alive = False
+        self._alive, self.spared, self._after_thaw = False, None, []
         self._generation += 1
         self.states.clear()
         self.break_connection(0.0)
@@ -120,10 +131,46 @@ class SimHost:
                 self._machine.when_running(runs, again)
 
         def again() -> None:
-            if self._generation == generation:
+            if self._generation == generation and self.spared is not None and runs == "host":
+                self._after_thaw.append(again)
+            elif self._generation == generation:
                 action()
 
         self._machine.after(delay, guarded)
+
+    # ---------------------------------------------------------------- suspension
+
+    def freeze(self, groups: frozenset[str]) -> None:
+        """Freeze the host with the processes of these groups, and kill those of all other groups."""
+        for (group, _), state in self.states.items() if self.spared is None else ():
+            if state in RUNNING:
+                self._checker.deactivated(group, self._machine.number)
+        self._kill(self._running_groups() - groups)
+        self.spared = groups
+
+    def thaw(self) -> None:
+        """Let the host and the spared groups go on, whether or not the node has a lease."""
+        if self.spared is None:
+            return
+        spared, self.spared = self.spared, None
+        for key in [key for key, state in self.states.items() if state in RUNNING]:
+            if key[0] in spared:
+                self._timeline.counts[(15, "resource goes on")] += 1
+                self._checker.activated(key[0], self._machine.number, self._timeline.now)
+            else:
+                self._troubles.failed(key[0], self._machine.number)
+                self._change_state(key, "offline", "it was killed during the suspension")
+        waiting, self._after_thaw = self._after_thaw, []
+        for action in waiting:
+            self._machine.when_running("host", action)
+
+    def _running_groups(self) -> set[str]:
+        found = {group for (group, _), state in self.states.items() if state in RUNNING}
+        return found if self.spared is None else found & self.spared
+
+    def _kill(self, groups: set[str]) -> None:
+        for group in sorted(groups):
+            self._on_kill(group)
 
     # ---------------------------------------------------------------- connection
 
@@ -151,6 +198,7 @@ class SimHost:
         """
         self._broken_until = max(self._broken_until, self._timeline.now + for_s)
         self.lose_next_command = False
+        self._connection += 1
         self._reports.clear()
         self._commands.clear()
         if self.connected:
@@ -174,7 +222,14 @@ class SimHost:
 
     # ---------------------------------------------------------------- commands
 
+    def _obey_over(self, connection: int, message: tuple[str, Command]) -> None:
+        if connection == self._connection:
+            self._obey(message)
+
     def _obey(self, message: tuple[str, Command]) -> None:
+        if self.spared is not None:
+            self._after_thaw.append(lambda connection=self._connection: self._obey_over(connection, message))  # type: ignore[misc]
+            return
         group, command = message
         match command:
             case Respecify(spec=spec):
@@ -236,14 +291,19 @@ class SimHost:
     def fail_resource(self) -> None:
         """Let a random online resource fail."""
         online = [key for key, state in self.states.items() if state == "online"]
-        if online:
+        if online and self.spared is None:
             self._end(self._timeline.chance.choice(online), "it crashed")
+
+    @property
+    def ends_at(self) -> float:
+        """When the host ends its resources, unless the lease is renewed or the host is frozen before."""
+        return self._machine.lease_until + self._machine.freezing_s
 
     def watch_lease(self) -> None:
         """Let the host read the end of the lease by itself (design §2 a)."""
         if not self._looking:
             self._looking = True
-            self._later(self._machine.true_time(self._machine.lease_until) + 0.001 - self._timeline.now, self._look)
+            self._later(self._machine.true_time(self.ends_at) + 0.001 - self._timeline.now, self._look)
 
     def _look(self) -> None:
         self._looking = False
@@ -253,7 +313,7 @@ class SimHost:
 
     def look_at_lease(self) -> None:
         """End all resources if the lease is over."""
-        if self._machine.clock() >= self._machine.lease_until:
+        if self._machine.clock() >= self.ends_at and self.spared is None:
             for key in [key for key, state in self.states.items() if state in RUNNING]:
                 self._end(key, "its lease expired")
 

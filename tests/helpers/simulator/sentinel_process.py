@@ -6,15 +6,17 @@ simulated process works like `node.sentinel` and `node.sentinel.holdings_server`
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator
 
-from quorate.core.authority.lease import EndAll, LeaseMoved, ServiceHung
-from quorate.core.authority.messages import Order, Renewal, Report
+from quorate.core.authority.lease import EXPIRED, EndAll, KeepOnly, LeaseMoved, Resume, ServiceHung, Suspend
+from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
+from quorate.core.authority.timings import FREEZING_FRACTION
 from quorate.core.network.routes import RouteChoice
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.loop import Send, SentinelLoop
 from quorate.wire.heartbeat import Frame
-from simulator.channel import Channel
+from simulator.channel import Channel, ToSentinel
 from simulator.checkers import Checker
 from simulator.connections import Media
 from simulator.fault_effects import Troubles
@@ -78,7 +80,9 @@ class SimSentinel:
         self._sessions = sessions
         self._on_end_all = on_end_all
         self._timeline = machine.timeline
-        self._timer = 0
+        self._timer = self._freezes = 0
+        self._thaw_is_due = False
+        self._killed_at = 0.0
         self._paths_looked_at = 0.0
         self._paths_reported_at = 0.0
 
@@ -87,9 +91,10 @@ class SimSentinel:
     def start(self, ended: str) -> None:
         """Start the sentinel. `ended` is the incarnation whose end it confirms; empty if it cannot confirm an end."""
         machine = self._machine
-        self.loop = self._new_loop(next(self._sessions), ended)
+        self.loop, self._thaw_is_due = self._new_loop(next(self._sessions), ended), False
         machine.lease_until = 0.0
         self._watchdog.disarm()  # a former sentinel may have armed it, but no process of that time runs any more
+        self._host.thaw()
         self._host.start()
         self.step()
         machine.after(self._options.service_start_s * self._timeline.chance.uniform(0.1, 1), self._service.start)
@@ -121,7 +126,7 @@ class SimSentinel:
         """
         machine = self._machine
         former, state = self.loop, self.loop.state() if self.loop is not None else None
-        if former is None or state is None or not machine.running("sentinel"):
+        if former is None or state is None or not machine.running("sentinel") or self._thaw_is_due:
             return
         self._timeline.counts[(0, "sentinel program replaced")] += 1
         machine.pause("sentinel", for_s)
@@ -130,6 +135,7 @@ class SimSentinel:
             if self.loop is former:
                 self.loop = self._new_loop(state.session, state.lease.ended)
                 self.loop.resume(state, machine.clock())
+                self.loop.limit_suspension(former.lease.limits)
                 self._service.die()
                 self.step()
 
@@ -149,7 +155,7 @@ class SimSentinel:
         if self.loop is None:
             return
         former = self.loop.lease.order.incarnation
-        limit = self._timeline.chance.uniform(0.0, 0.9) * self._options.timings.ending_s
+        limit = self._timeline.chance.uniform(0.0, 0.9) * self._machine.ending_s
         self._disk.stop()
         self._host.die(0.0 if end_confirmed else limit, restart=False)
         self._service.die(restart=False)
@@ -178,12 +184,13 @@ class SimSentinel:
         if not machine.running("sentinel"):
             machine.when_running("sentinel", lambda: self.receive(network, frame))
             return
-        self.loop.receive(network, frame, machine.clock())
-        self.step()
+        if self._finish_thaw():
+            self.loop.receive(network, frame, machine.clock())
+            self.step()
 
-    def obey(self, message: Order | Renewal | None) -> None:
+    def obey(self, message: ToSentinel) -> None:
         """Let the sentinel process a message of its service. The message None means that the service makes progress."""
-        if self.loop is None:
+        if self.loop is None or not self._finish_thaw():
             return
         now = self._machine.clock()
         match message:
@@ -191,6 +198,9 @@ class SimSentinel:
                 self.loop.order(message, now)
             case Renewal():
                 self.loop.renewal(message, now)
+            case SuspendLimits(groups=groups):
+                if self._options.can_suspend:
+                    self.loop.limit_suspension({one.group: one.limit_s for one in groups})
             case None:
                 self.loop.progress(now)
         self.step()
@@ -209,7 +219,7 @@ class SimSentinel:
 
     def tick(self) -> None:
         """Let the sentinel run a step, because its timer has ended."""
-        if self.loop is not None:
+        if self.loop is not None and self._machine.running("sentinel") and self._finish_thaw():
             self.loop.tick(self._machine.clock())
             self.step()
 
@@ -228,8 +238,16 @@ class SimSentinel:
                     self._channel.report(output)
                 case EndAll(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)
-                case LeaseMoved(until=until):
-                    machine.lease_until = until
+                case Suspend(groups=groups):
+                    self._on_end_all(EXPIRED)
+                    self._freeze(groups, "suspend")
+                case KeepOnly(groups=groups):
+                    self._freeze(groups, "limit of a group")
+                case Resume(by=by):
+                    self._resume(by)
+                case LeaseMoved(until=until, ending_s=ending_s):
+                    machine.lease_until, machine.ending_s = until, ending_s
+                    machine.freezing_s = FREEZING_FRACTION * ending_s * self._options.can_suspend
                     self._timeline.counts[(1, "lease moved")] += 1
                     loop.watchdog_s = self._options.watchdog_s
                 case ServiceHung():
@@ -242,7 +260,7 @@ class SimSentinel:
         self._look_at_paths(loop, now)
         if loop.watchdog_s and loop.lease.safe(now):
             self._watchdog.signal()
-        if loop.lease.acting(now):
+        if loop.lease.acting(now) and not self._thaw_is_due:
             self._checker.acts(machine.number, loop.lease.order.epoch, self._timeline.now)
             if now >= loop.lease._store_role_until:  # only because all nodes acknowledge it
                 self._timeline.counts[(4, "by all who are up")] += 1
@@ -265,13 +283,70 @@ class SimSentinel:
                 for network in self.routes.candidates(peer, networks, *loop.networks_to(peer, now), now)[:1]:
                     self.routes.moved(peer, network)
 
+    def _freeze(self, groups: frozenset[str], branch: str) -> None:
+        """Freeze these groups, and kill the others. The kernel may report late that this is done."""
+        machine, loop = self._machine, self.loop
+        assert loop is not None
+        self._timeline.counts[(15, branch)] += 1
+        self._host.freeze(groups)
+        within = self._timeline.chance.uniform(0.05, 0.9) * machine.ending_s
+        if self._timeline.chance.random() < self._chaos().ending_slow and not self._options.nothing_ends:
+            within += self._timeline.chance.uniform(0.0, 1.0) * SLOW_CONFIRMATION_S
+        self._timeline.disturb(within)
+        self._freezes += 1
+        freezes = self._freezes
+
+        def settled() -> None:
+            if self.loop is loop and self._freezes == freezes:
+                loop.settled(groups, machine.clock())
+                self.step()
+
+        machine.after(within, lambda: machine.when_running("sentinel", settled))
+
+    def _resume(self, by: float) -> None:
+        """Thaw the frozen groups. The sentinel may be stopped just before, and is then killed at the time `by`."""
+        machine, loop = self._machine, self.loop
+        self._timeline.counts[(15, "resume")] += 1
+        self._timeline.trace(machine.number, "resumes")
+        if self._timeline.chance.random() >= self._chaos().thaw_late:
+            self._host.thaw()
+            return
+        for_s = self._timeline.chance.uniform(0.0, 3.0) * self._options.slowest.takeover_bound_s
+        self._timeline.counts[(15, "late thaw")] += 1
+        self._timeline.disturb(for_s)
+        machine.pause("sentinel", for_s)
+        self._thaw_is_due = True
+
+        def kill() -> None:
+            if self.loop is loop and self._thaw_is_due:
+                machine.paused_until["sentinel"] = 0.0
+                self.die()
+
+        if by < math.inf:
+            machine.after(machine.true_time(by) - self._timeline.now, lambda: machine.when_running("kernel", kill))
+        self._killed_at = by
+
+    def _finish_thaw(self) -> bool:
+        """Do the next step of a sentinel that was stopped before it thawed. Return False if it was killed."""
+        if self._thaw_is_due and self._machine.clock() >= self._killed_at:
+            self.die()
+        elif self._thaw_is_due:
+            self._thaw_is_due = False
+            self._host.thaw()
+        return self.loop is not None
+
     def _end_all(self, incarnation: str, reason: str) -> None:
         """End all resources within the ending time G. The confirmation that they have ended may come late, or never."""
         machine = self._machine
-        self._on_end_all(reason)
-        machine.lease_until = min(machine.lease_until, machine.clock())
-        within = self._timeline.chance.uniform(0.05, 0.9) * self._options.timings.ending_s
+        if self._host.spared is None:  # otherwise, the suspension was judged
+            self._on_end_all(reason)
+        else:
+            self._timeline.trace(machine.number, f"kills what is frozen: {reason}")
+            self._timeline.counts[(15, "kill without thawing")] += 1
+        machine.lease_until, machine.freezing_s = min(machine.lease_until, machine.clock()), 0.0
+        within = self._timeline.chance.uniform(0.05, 0.9) * self._machine.ending_s
         self._host.die(within)
+        self._host.thaw()
         fate = self._timeline.chance.random()
         if fate < self._chaos().ending_fails:
             self._timeline.counts[(0, "ending failed")] += 1

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from twins.store_engine import MemoryEngine
 
-from quorate.core.authority.messages import Order, Renewal, Report
+from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.step_context import (
     Answered,
     CommitRequest,
@@ -20,6 +20,7 @@ from quorate.core.authority.step_context import (
     Request,
     Unknown,
 )
+from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
 from quorate.model.records import Committed, Snapshot
 from quorate.model.resources.workload import ResourceState
@@ -106,6 +107,8 @@ class SimService:
             admissions=parts.admissions,
             formation=parts.formation,
             handover=parts.handover,
+            patience=parts.patience,
+            lease_change=parts.lease_change,
         )
         membership.paces = self._options.paces(machine.number)
         ahead_s = (machine.number - 1) * self._options.wall_step_s
@@ -198,10 +201,13 @@ class SimService:
         machine, loop = self._machine, self.loop
         if loop is None or not machine.running("service"):
             return
+        spec, timings = loop.view.cluster_spec, self._options.node_timings(machine.number)
+        wanted = LeaseTimes(spec.lease_ms / 1000, PROFILES[spec.profile].ending_s)
+        loop.membership.timings = timings.with_lease(wanted) if spec.lease_ms else timings
         loop.step(machine.clock())
         for output in loop.take():
             match output:
-                case Order() | Renewal():
+                case Order() | Renewal() | SuspendLimits():
                     self._channel.send(output)
                 case StoreRequest(id=number, request=request):
                     self._store_request(number, request)

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from quorate.core.authority.lease import LeaseMoved
-from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
-from quorate.core.authority.timings import DEFAULT
+from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Order, Peer, Renewal, SuspendLimits
+from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.hand_over import (
     BadHandOver,
@@ -65,7 +65,11 @@ def state_of(loop: SentinelLoop) -> HandOver:
     assert state is not None
     return HandOver(
         loop=state,
-        messages=(Peers({1: {"a": "10.0.0.1"}, 2: {"a": "10.0.0.2"}}, {1: "", 2: ""}), Pace(0, 5)),
+        messages=(
+            Peers({1: {"a": "10.0.0.1"}, 2: {"a": "10.0.0.2"}}, {1: "", 2: ""}),
+            Pace(FAST),
+            SuspendLimits((GroupLimit("g", 60.0, ("r",)),)),
+        ),
         children=(FormerChild("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
         heartbeat_sockets=(HeartbeatSocket("10.0.0.1", 8, "eth0", 1472, "10.0.0.1"),),
         service=9,

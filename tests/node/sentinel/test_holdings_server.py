@@ -15,8 +15,8 @@ from real_nodes.real_processes import SLEEPS, close_sockets, forked, has_ended, 
 
 from quorate.adapters.process.proc import start_time_ticks, state_of
 from quorate.node.sentinel.holdings import Holdings
-from quorate.node.sentinel.holdings_server import HOST_PREFIX, HoldingsServer, LeftoversRemain
-from quorate.node.sentinel.processes import Child, Children
+from quorate.node.sentinel.holdings_server import HoldingsServer, LeftoversRemain
+from quorate.node.sentinel.processes import HOST_PREFIX, Child, Children
 from quorate.wire.holdings import Answer, LineSplitter, OtherHolding, ProcessHolding, Register, Release, encode
 
 BOOT = "boot-1"

@@ -15,21 +15,19 @@ from quorate.lab import cgroup
 pytestmark = pytest.mark.root
 
 DIVIDE = """
-import os, sys
-from pathlib import Path
+import sys
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group, join_group
 try:
-    hosts = divide_group(Path(sys.argv[1]))
+    groups = divide_group()
 except NotDivided as why:
     print("not divided:", why)
 else:
-    resources = hosts.parent
-    for group in (resources, resources.parent / "node"):
-        print(group.name, (group / "cpu.weight").read_text().strip(), end=" ")
+    for group in (groups.resources, groups.node):
+        print(group.name, (group / "cpu.weight").read_text().strip() if groups.has_weights else "-", end=" ")
     print()
-    assert divide_group(Path(sys.argv[1])) == hosts, "the next program of the sentinel finds the same groups"
-if sys.argv[2:]:
-    join_group(hosts)
+    assert divide_group() == groups, "the next program of the sentinel finds the same groups"
+if sys.argv[1:]:
+    join_group(groups.hosts)
 print(next(line for line in open("/proc/self/cgroup") if line.startswith("0::")).strip())
 """
 
@@ -53,7 +51,7 @@ def delegate(group: Path) -> None:
 
 def divide(group: Path, *more: str) -> list[str]:
     """Divide the group in its first process. Return what the process prints: the result, and its own control group."""
-    words = (sys.executable, "-c", DIVIDE, str(group.parent), *more)
+    words = (sys.executable, "-c", DIVIDE, *more)
     enter = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
     done = subprocess.run(("sh", "-c", enter, str(group), *words), capture_output=True, text=True, check=True)
     return done.stdout.splitlines()
@@ -73,10 +71,7 @@ def test_node_has_a_higher_processor_weight_than_resources_if_supported(group: P
         limiting = (group / "resources/cgroup.subtree_control").read_text().split()
         assert limiting == ["memory", "pids"], "programs can be limited"
     else:
-        assert (output, place) == (
-            f"not divided: the control group {group} does not have the controller for processors",
-            f"0::/{group.name}",
-        )
+        assert (output, place) == ("resources - node - ", f"0::/{group.name}/node"), "resources can still be frozen"
 
 
 def test_control_group_that_is_not_delegated_is_not_changed(group: Path) -> None:

@@ -51,6 +51,8 @@ from quorate.wire.lease_page import LeaseReader
 LEASE_CHECK_S: Final = 1.0
 """The longest time between two reads of the lease, in seconds. The helper reads the lease again because it can be ended
 early."""
+SLACK_S: Final = 0.01
+"""Seconds that the helper waits longer than the resource host itself before it kills all programs."""
 KILL_RETRY_S: Final = 0.2
 """The time between two attempts to kill the sandboxes after the end of the lease, in seconds."""
 _CHUNK_BYTES: Final = 65536
@@ -59,8 +61,7 @@ _CHUNK_BYTES: Final = 65536
 def main() -> None:
     """Carry out requests until the host ends.
 
-    This process has four arguments: descriptor of the socket, pid of the host, path of the lease page or `-`, and a
-    time in milliseconds. This time says how long programs may still run after the end of the lease.
+    This process has three arguments: descriptor of the socket, pid of the host, and path of the lease page or `-`.
     """
     _leave_limits_of_host()
     control = socket.socket(fileno=int(sys.argv[2]))
@@ -71,7 +72,7 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for the children of the helper
     lease = LeaseReader(Path(sys.argv[4])) if sys.argv[4] != "-" else None
-    helper = _Helper(control, lease, int(sys.argv[5]) / 1000)
+    helper = _Helper(control, lease)
     gc.freeze()  # the present objects stay in memory that is shared with the children
     helper.run()
 
@@ -86,10 +87,9 @@ def _leave_limits_of_host() -> None:
 
 
 class _Helper:
-    def __init__(self, control: socket.socket, lease: LeaseReader | None, end_limit_s: float) -> None:
+    def __init__(self, control: socket.socket, lease: LeaseReader | None) -> None:
         self._control = control
         self._lease = lease
-        self._end_limit_s = end_limit_s
         kinds = namespaces() | (kernel.CLONE_NEWNS if mounts_are_shared() else 0)
         self._entrance = Entrance(kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC))
         self._sandboxes: dict[int, int] = {}
@@ -123,7 +123,9 @@ class _Helper:
         """
         if self._lease is None or not self._sandboxes:
             return PERIOD_S
-        left_s = self._lease.read().lease_until_s + self._end_limit_s - boot_time_s()
+        now_s = boot_time_s()  # before the lease, because this process can be frozen in between
+        lease = self._lease.read()
+        left_s = lease.lease_until_s + lease.end_limit_s + SLACK_S - now_s
         if left_s > 0:
             return min(left_s, LEASE_CHECK_S)
         for folder in self._control_groups.values():

@@ -5,12 +5,13 @@ The calls go through the C library. Every function of this module raises OSError
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import errno
 import os
 import signal
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 CLONE_NEWNS: Final = 0x0002_0000
@@ -30,6 +31,7 @@ _CLONE_PARENT: Final = 0x8000
 _CLONE_CALL: Final = {"x86_64": 56, "aarch64": 220}
 """The number of the system call `clone`, by the name of the processor architecture."""
 _MNT_DETACH: Final = 2
+_TIMER_ABSTIME: Final = 1
 _PR_SET_PDEATHSIG: Final = 1
 _PR_GET_PDEATHSIG: Final = 2
 _PR_CAPBSET_DROP: Final = 24
@@ -78,6 +80,23 @@ def timer(after_s: float) -> int:
     once = (ctypes.c_long * 4)(0, 0, 0, round(after_s * 1e9))
     _raise_on_error(_LIBRARY.timerfd_settime(descriptor, 0, once, None), "timerfd_settime")
     return descriptor
+
+
+@contextlib.contextmanager
+def killed_at(boot_time_s: float) -> Iterator[None]:
+    """Let the kernel kill this process if it is still in this context at that time, in seconds since boot.
+
+    So no step of the context is done later, even if the process is stopped just before the step.
+    """
+    event = (ctypes.c_int * 16)(0, 0, signal.SIGKILL)  # struct sigevent: a value of 8 bytes, the signal, SIGEV_SIGNAL
+    timer_id = ctypes.c_void_p()
+    _raise_on_error(_LIBRARY.timer_create(time.CLOCK_BOOTTIME, event, ctypes.byref(timer_id)), "timer_create")
+    try:
+        once = (ctypes.c_long * 4)(0, 0, *divmod(int(boot_time_s * 1e9), 10**9))
+        _raise_on_error(_LIBRARY.timer_settime(timer_id, _TIMER_ABSTIME, once, None), "timer_settime")
+        yield
+    finally:
+        _LIBRARY.timer_delete(timer_id)
 
 
 def forbid_capabilities(numbers: Iterable[int]) -> None:

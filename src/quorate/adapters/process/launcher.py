@@ -161,10 +161,10 @@ class Launcher:
     Create this object in the main thread, because the kernel kills the helpers and all sandboxes when this thread ends.
     """
 
-    def __init__(self, lease: Path | None = None, end_limit_s: float = 0.0, spare_kept_s: float = SPARE_KEPT_S) -> None:
+    def __init__(self, lease: Path | None = None, spare_kept_s: float = SPARE_KEPT_S) -> None:
         """Start the process helper.
 
-        `lease` is the lease page of the node. If programs still run `end_limit_s` after the end of the lease, the
+        `lease` is the lease page of the node. If programs still run after the limit on this page, the
         helper kills them all. A spare sandbox ends if it was not needed for `spare_kept_s`.
         """
         self._sandboxes: set[Sandbox] = set()
@@ -175,7 +175,7 @@ class Launcher:
         self._outputs: dict[str, set[ProgramOutput]] = {"": set()}
         """The outputs that go to log files, by the folder of the file. Outputs for the cluster log have folder ""."""
         self._log_helpers: dict[str, Helper] = {}
-        self._helper = Helper(lease, end_limit_s, self._hand_over)
+        self._helper = Helper(lease, self._hand_over)
 
     def _hand_over(self) -> None:
         """Tell a new helper what the former one knew."""
@@ -322,7 +322,7 @@ class Launcher:
             for output in self._outputs[folder]:
                 output.send_to(helper)
 
-        helper = self._log_helpers[folder] = Helper(None, 0, hand_over)
+        helper = self._log_helpers[folder] = Helper(None, hand_over)
         return helper
 
     def _forget_output(self, folder: str, output: ProgramOutput) -> None:

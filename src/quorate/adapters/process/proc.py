@@ -7,6 +7,7 @@ library, and little of it, because the sentinel and the process helper load it.
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 
@@ -28,6 +29,25 @@ def state_of(pid: int) -> str:
         return stat_fields(pid)[0]
     except OSError:
         return ""
+
+
+def children_of(parents: set[int]) -> list[int]:
+    """Return the processes whose parents are among `parents`, and which are not among them themselves."""
+    found: list[int] = []
+    for name in os.listdir("/proc"):  # noqa: PTH208 - a machine has thousands of processes, and Path is slow
+        if not name.isdigit() or int(name) in parents:
+            continue
+        try:
+            file = os.open(f"/proc/{name}/stat", os.O_RDONLY | os.O_CLOEXEC)
+            try:
+                parent = os.read(file, 1024).rpartition(b")")[2].split(maxsplit=2)[1]
+            finally:
+                os.close(file)
+        except (FileNotFoundError, ProcessLookupError, IndexError):  # the process has ended
+            continue
+        if int(parent) in parents:
+            found.append(int(name))
+    return found
 
 
 def start_time_ticks(pid: int) -> int:

@@ -42,14 +42,14 @@ class Helper:
     Use this class in the main thread, because the kernel kills the helper when the thread that forked it ends.
     """
 
-    def __init__(self, lease: Path | None, end_limit_s: float, hand_over: Callable[[], None]) -> None:
+    def __init__(self, lease: Path | None, hand_over: Callable[[], None]) -> None:
         """Start the helper.
 
         `hand_over` is called after each new start. It sends the requests that the new helper needs to know everything
         that the former one knew.
         """
         self._loop = asyncio.get_running_loop()
-        self._arguments = (str(lease) if lease is not None else "-", str(round(end_limit_s * 1000)))
+        self._lease = str(lease) if lease is not None else "-"
         self._hand_over = hand_over
         self._waiting: collections.deque[tuple[bytes, tuple[int, ...]]] = collections.deque()
         self._restart_timer: asyncio.TimerHandle | None = None
@@ -61,7 +61,7 @@ class Helper:
         with helper_end:
             helper_end.set_inheritable(True)
             words = [sys.executable, "-I", "-S", "-c", _HELPER_CODE, _SOURCE_ROOT]
-            words += [str(helper_end.fileno()), str(os.getpid()), *self._arguments]
+            words += [str(helper_end.fileno()), str(os.getpid()), self._lease]
             self.pid = os.posix_spawn(sys.executable, words, os.environ, setsigmask=())  # noqa: TID251 - the sandbox helper
         self._handle = os.pidfd_open(self.pid)
         self._started_s = self._loop.time()

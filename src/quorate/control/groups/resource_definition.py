@@ -224,7 +224,7 @@ def change_resource(
     if has_errors(problems):
         raise Refused(problems)
     if manifest is not None:
-        values["required_proof"] = manifest.required_proof
+        values["required_proof"], values["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
     changed = replace(
         spec, properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **values
     )
@@ -358,6 +358,7 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
     return replace(
         spec,
         required_proof=manifest.required_proof,
+        can_be_suspended=manifest.can_be_suspended,
         delete_requires_all_nodes=every,
         is_replicated=manifest.is_replicated,
         keeps_acknowledged_changes=manifest.keeps_acknowledged_changes,

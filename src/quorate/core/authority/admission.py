@@ -124,6 +124,8 @@ class Admissions:
             incarnation=candidate.peer.incarnation,
             boot_id=known.record.boot_id,
             at_s=(member.record.at_s if member is not None and stayed else 0.0) or context.wall_s,
+            lease_ms=known.record.lease_ms,
+            ending_ms=known.record.ending_ms,
         )
         guards = (
             Unchanged(keys.COORDINATOR, coordinator.revision),

@@ -22,6 +22,7 @@ from quorate.core.authority.step_context import (
     peer_of,
     put_coordinator,
     put_member,
+    with_times,
 )
 from quorate.model import keys
 from quorate.model.base import replace
@@ -71,13 +72,16 @@ class Formation:
             self.order_serial = serial
             context.due(context.now)
 
-    def step(self, context: StepContext, boot_id: str) -> None:
-        """Take the next step towards forming the cluster, if the rules allow this step now."""
+    def step(self, context: StepContext, boot_id: str, awaited: frozenset[int] = frozenset()) -> None:
+        """Take the next step towards forming the cluster, if the rules allow this step now.
+
+        `awaited` are the nodes that this node must not suspect yet (rule 16).
+        """
         view, now = context.view, context.now
         coordinator = view.coordinator
         self._settle(context)
         leading = [h for h in context.report.heard if h.acting and not h.silent and h.epoch >= view.epoch]
-        if leading:
+        if leading or (coordinator is not None and coordinator.record.node in awaited):
             self.reset(now)
             return
         quiet_until = self.quiet_since + context.timings.suspicion_s
@@ -158,7 +162,7 @@ class Formation:
         if not self._written_revision:
             self._suspect(context, old)
             return
-        due = self._wait_began_at + context.timings.declaration_wait_s
+        due = self._wait_began_at + max(context.wait_s(known.record) for known in context.view.up().values())
         if context.now < due:
             context.due(due)
             return
@@ -216,7 +220,7 @@ class Formation:
             before is not None and before.record.state == "up" and before.record.boot_id == boot_id != ""
         )
         writes: list[Write] = [
-            put_member(me),
+            put_member(with_times(me, context.timings.lease_times)),
             put_coordinator(context.node, view.epoch + 1, machine_kept_running=machine_kept_running),
             Delete(keys.join(context.node)),
         ]

@@ -69,6 +69,7 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
         unsettled=unsettled,
         release_role=coordinator == context.node and (leaving or duties.handover.resigned_epoch == epoch),
         end_all=leaving or _must_end(context),
+        lease_times=context.timings.lease_times,
     )
 
 

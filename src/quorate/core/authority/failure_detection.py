@@ -23,7 +23,7 @@ from quorate.core.authority.step_context import (
     put_member,
 )
 from quorate.model import keys
-from quorate.model.base import MutableState
+from quorate.model.base import MutableState, replace
 from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
 from quorate.model.records import Committed, Guard, Put, Unchanged
 
@@ -120,8 +120,8 @@ class Suspicions:
             context.note(5, "suspect at a quicker pace" if quicker else "suspect", peer.node)
             heard = context.heard(peer)
             silent = not must_leave and (heard is None or heard.silent)
-            silent_since = context.now - context.suspicion_s(peer.node) if silent else None
-            self.by_peer[peer] = Suspicion(peer, must_leave, silent_since)
+            last_at = context.now - context.suspicion_s(peer.node) if heard is None else heard.at
+            self.by_peer[peer] = Suspicion(peer, must_leave, last_at if silent else None)
         elif must_leave:
             suspicion.must_leave = True
 
@@ -202,7 +202,7 @@ class Suspicions:
         if not suspicion.written_revision:
             self._record(suspicion, known, context)
             return
-        due = suspicion.wait_began_at + context.timings.declaration_wait_s
+        due = suspicion.wait_began_at + context.wait_s(known.record)
         if context.now < due:
             context.due(due)
             return
@@ -242,10 +242,8 @@ class Suspicions:
                 context.note(5, "adopt suspicion", peer.node)
             return
         self._written_count += 1
-        suspected = MemberRecord(
-            node=record.node,
-            state="up",
-            incarnation=record.incarnation,
+        suspected = replace(
+            record,
             suspicion=SuspicionRecord(
                 id=f"{context.incarnation}.{self._written_count}",
                 author=context.node,
@@ -256,8 +254,6 @@ class Suspicions:
                     round(1000 * (context.now - suspicion.silent_since)) if suspicion.silent_since is not None else 0
                 ),
             ),
-            boot_id=record.boot_id,
-            at_s=record.at_s,
         )
         if context.commit(purposes.Suspect(peer.node), guards, (put_member(suspected),)):
             suspicion.adopting = 0
@@ -336,13 +332,7 @@ class Suspicions:
         context.note(8, "consume declaration", suspicion.peer.node)
         record = known.record
         if not lost:  # the suspicion of a lost node stays: without it, others would believe that the node is alive
-            record = MemberRecord(
-                node=record.node,
-                state=record.state,
-                incarnation=record.incarnation,
-                boot_id=record.boot_id,
-                at_s=record.at_s,
-            )
+            record = replace(record, suspicion=None)
         guards = (Unchanged(keys.member(record.node), known.revision),)
         context.commit(purposes.SettleDeclaration(suspicion.peer.node), guards, (put_member(record),))
 

@@ -5,8 +5,7 @@ The sentinel loads this module, so it uses the standard library only.
 Nodes of different sites are *cross_site*, even if they share a network. Nodes of one site that share no network are
 *cross_subnet*. Nodes of one site that share a network are *same_subnet*. A network is one subnet, so two nodes with the
 same network name are in the same subnet. Both nodes of a pair see the same two records, so they calculate the same
-interval and suspicion time. The lease time L and the ending time G are the same for the whole cluster; no setting of a
-pair changes them.
+interval and suspicion time. No setting of a pair changes the lease time L or the ending time G.
 """
 
 from __future__ import annotations
@@ -28,6 +27,7 @@ class HeartbeatSettings:
     profile: str = "default"
     delays_ms: Mapping[Reach, int] = field(default_factory=dict)
     thresholds: Mapping[Reach, int] = field(default_factory=dict)
+    lease_ms: int = 0
 
     def timings(self, reach: Reach = "same_subnet") -> Timings:
         """Return the heartbeat timings between two nodes whose kind of connection is `reach`.
@@ -37,7 +37,7 @@ class HeartbeatSettings:
         """
         delay_ms = self.delays_ms.get(reach, 0) or self.delays_ms.get("same_subnet", 0)
         threshold = self.thresholds.get(reach, 0) or self.thresholds.get("same_subnet", 0)
-        return in_force(self.profile, delay_ms, threshold)
+        return in_force(self.profile, delay_ms, threshold, self.lease_ms)
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,4 +130,5 @@ def settings_of_mapping(cluster: Mapping[str, object]) -> HeartbeatSettings:
         profile if profile in PROFILES else "default",
         {reach: number(f"{reach}_delay_ms") for reach in REACHES},
         {reach: number(f"{reach}_threshold") for reach in REACHES},
+        number("lease_ms"),
     )

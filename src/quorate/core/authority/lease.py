@@ -2,7 +2,8 @@
 
 The rules in this module are those of design §4. Every proof of authority is valid until an end time, which is counted
 from the moment when its request was sent (rule 1). Only an order, or the end of all resources, can shorten a lease.
-When the lease expires, the sentinel ends all resources. The sentinel then confirms to the other nodes that nothing
+When the lease expires, the sentinel freezes the groups that allow it and ends the others. An ordinary renewal lets the
+frozen groups go on (rule 15). If nothing is frozen any more, the sentinel confirms to the other nodes that nothing
 runs, and never renews the lease of that incarnation again (rule 10).
 
 The caller reports answered reads and writes of the database (`Renewal`), the service's orders (`Order`) and messages of
@@ -17,7 +18,10 @@ from enum import Enum
 from typing import Final
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
-from quorate.core.authority.timings import Timings
+from quorate.core.authority.suspension import Limits, Suspension
+from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, LeaseTimes, Timings
+
+EXPIRED: Final = "the lease expired"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +41,34 @@ class LeaseMoved:
 
     incarnation: str
     until: float
+    ending_s: float
+    """The time G in which resources must end after `until`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Suspend:
+    """Effect: freeze these groups, end all other resources, then call `settled`.
+
+    Frozen resource hosts cannot end anything. So the kernel must kill the caller if it has not given all orders at
+    `by`.
+    """
+
+    groups: frozenset[str]
+    by: float
+
+
+@dataclass(frozen=True, slots=True)
+class KeepOnly:
+    """Effect: kill all frozen groups but these without thawing them, then call `settled`."""
+
+    groups: frozenset[str]
+
+
+@dataclass(frozen=True, slots=True)
+class Resume:
+    """Effect: let the frozen groups go on. The kernel must kill the caller if it has not thawed them at `by`."""
+
+    by: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,18 +78,20 @@ class ServiceHung:
     age_s: float
 
 
-Effect = EndAll | LeaseMoved | ServiceHung
+Effect = EndAll | LeaseMoved | Suspend | KeepOnly | Resume | ServiceHung
 
 
 class Phase(Enum):
     """Says what an incarnation of this node may do.
 
-    An incarnation goes through the phases in this order and can skip some.
+    An incarnation goes through the phases in this order and can skip some. Only a suspension leads back.
     """
 
     NONE = "the service has not named an incarnation yet"
     WAITING = "the incarnation never had a lease, so nothing of it runs"
-    GRANTED = "the incarnation has a lease; everything ends when the lease expires"
+    GRANTED = "the incarnation has a lease; everything ends or is frozen when the lease expires"
+    SUSPENDING = "the lease has expired; some groups are being frozen, and the others are being ended"
+    SUSPENDED = "everything is certainly frozen or has ended; a renewal leads back to GRANTED"
     TERMINATING = "everything is being ended; the lease is revoked and never renewed"
     ENDED = "everything has certainly ended; the sentinel confirms this to others"
 
@@ -75,9 +109,10 @@ class LeaseState:
     released_epoch: int
     store_role_until: float
     acknowledged_at: tuple[tuple[Peer, float], ...]
+    ending_s: float
 
 
-MAY_RUN: Final = (Phase.GRANTED, Phase.TERMINATING)
+MAY_RUN: Final = (Phase.GRANTED, Phase.SUSPENDING, Phase.SUSPENDED, Phase.TERMINATING)
 """The phases in which resources of the present incarnation can exist."""
 REVOKED: Final = (Phase.NONE, Phase.TERMINATING, Phase.ENDED)
 """The phases in which no message can grant or renew a lease."""
@@ -99,6 +134,13 @@ class Lease:
 
         The end of a lease only moves to later times, until all resources must end.
         """
+        self.ending_s = timings.ending_s
+        """The time G that belongs to `lease_until`."""
+        self.limits: Limits | None = None
+        """How long each group may stay suspended. None if this node must end all resources with its lease."""
+        self.suspension: Suspension | None = None
+        self.lapsed_at = 0.0
+        """When a lease last expired."""
         self.ended = ""
         """The last incarnation whose resources have certainly all ended.
 
@@ -143,7 +185,14 @@ class Lease:
             return Phase.ENDED
         if incarnation == self._ending:
             return Phase.TERMINATING
+        if self.suspension is not None:
+            return Phase.SUSPENDED if self.suspension.settle_by is None else Phase.SUSPENDING
         return Phase.GRANTED if self.lease_until > 0.0 else Phase.WAITING
+
+    @property
+    def times(self) -> LeaseTimes:
+        """The times of each further renewal. An incarnation that is up has them from its member record (rule 17)."""
+        return self.order.lease_times or self.timings.lease_times
 
     @property
     def revoked(self) -> bool:
@@ -155,8 +204,17 @@ class Lease:
         return now < self.lease_until and self.phase is Phase.GRANTED
 
     def safe(self, now: float) -> bool:
-        """Return True if nothing runs that may not run: the lease is valid, or no resource can exist."""
-        return self.valid(now) or self.phase not in MAY_RUN
+        """Return True if nothing runs that may not run: the lease is valid, or no resource can run."""
+        return self.valid(now) or self.phase not in MAY_RUN or self.phase is Phase.SUSPENDED
+
+    def goes_on(self, now: float) -> bool:
+        """Return True if the lease is valid, or if the resource hosts are frozen until it is valid again."""
+        about_to_freeze = self.phase is Phase.GRANTED and self.limits is not None and now < self._freeze_by
+        return self.valid(now) or about_to_freeze or self.suspension is not None
+
+    @property
+    def _freeze_by(self) -> float:
+        return self.lease_until + FREEZING_FRACTION * self.ending_s
 
     def acting(self, now: float) -> bool:
         """Return True if this node may act as coordinator at `now` (rule 4)."""
@@ -179,7 +237,7 @@ class Lease:
     def _role_until(self) -> float:
         """Return until when the database or the acknowledgements of all nodes let this node act as coordinator."""
         since = self._acknowledged_by_all()
-        by_all = since + self.timings.lease_s if since > 0.0 else 0.0
+        by_all = since + self.times.lease_s if since > 0.0 else 0.0
         return max(self._store_role_until, by_all)
 
     def _acknowledged_by_all(self) -> float:
@@ -197,25 +255,32 @@ class Lease:
 
     def deadline(self) -> float | None:
         """Return when `tick` must be called next, at the latest."""
-        due = self._progress_at + self.timings.hang_limit_s if not self._hung else None
-        if self.phase is Phase.GRANTED:
-            due = self.lease_until if due is None else min(due, self.lease_until)
-        return due
+        due = [] if self._hung else [self._progress_at + self.timings.hang_limit_s]
+        if self.suspension is not None:
+            due.append(self.suspension.deadline(self.limits or {}))
+        elif self.phase is Phase.GRANTED:
+            due.append(self.lease_until)
+        return min(due, default=None)
 
     # ---------------------------------------------------------------- a new program of the sentinel
 
     def state(self) -> LeaseState | None:
-        """Return what the next program of this sentinel must know. None while resources are being ended."""
-        if self._ending or self._next_order is not None:
+        """Return what the next program of this sentinel must know. None while resources are frozen or being ended."""
+        if self._ending or self._next_order is not None or self.suspension is not None:
             return None
-        acknowledged = tuple(self._acknowledged_at.items())
         return LeaseState(
-            self.order, self.lease_until, self.ended, self.released_epoch, self._store_role_until, acknowledged
+            order=self.order,
+            lease_until=self.lease_until,
+            ended=self.ended,
+            released_epoch=self.released_epoch,
+            store_role_until=self._store_role_until,
+            acknowledged_at=tuple(self._acknowledged_at.items()),
+            ending_s=self.ending_s,
         )
 
     def resume(self, state: LeaseState) -> None:
         """Continue the lease of the sentinel's former program. No end time becomes later."""
-        self.order, self.lease_until = state.order, state.lease_until
+        self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
         self.ended, self.released_epoch = state.ended, state.released_epoch
         self._store_role_until, self._acknowledged_at = state.store_role_until, dict(state.acknowledged_at)
         self._calculated_for = None
@@ -254,7 +319,7 @@ class Lease:
         self.progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
             return ()
-        until = renewal.since + self.timings.lease_s
+        until = renewal.since + self.times.lease_s
         if renewal.epoch and renewal.epoch == self.order.epoch:
             self._store_role_until = max(self._store_role_until, until)
         return self._extend(until, now)
@@ -335,7 +400,7 @@ class Lease:
                 self._calculated_for = None
             return self._renew_as_coordinator(now)
         if answer.sender.node == order.coordinator and order.up:
-            return self._extend(answer.sent_at + self.timings.lease_s, now)
+            return self._extend(answer.sent_at + self.times.lease_s, now)
         return ()
 
     def all_ended(self, incarnation: str, now: float) -> tuple[Effect, ...]:
@@ -349,11 +414,20 @@ class Lease:
         following, self._next_order = self._next_order, None
         return self.follow(following, now) if following is not None else ()
 
+    def settled(self, frozen: frozenset[str], now: float) -> tuple[Effect, ...]:
+        """Record that the groups in `frozen` are certainly frozen, and that all other resources have ended."""
+        if self.suspension is None:
+            return ()
+        self.suspension = replace(self.suspension, groups=self.suspension.groups & frozen, settle_by=None)
+        return self._check_suspension(self.suspension, now) or self._renew_as_coordinator(now)
+
     def tick(self, now: float) -> tuple[Effect, ...]:
         """Check whether the lease has expired, and whether the service has made no progress for too long (rule 12)."""
         effects: list[Effect] = []
         if self.phase is Phase.GRANTED and now >= self.lease_until:
-            effects += self._end("the lease expired", now)
+            effects += self._expire(now)
+        elif self.suspension is not None and now >= self.suspension.deadline(self.limits or {}):
+            effects += self._check_suspension(self.suspension, now)
         age = now - self._progress_at
         if age >= self.timings.hang_limit_s and not self._hung:
             self._hung = True
@@ -380,10 +454,40 @@ class Lease:
     def _extend(self, until: float, now: float) -> tuple[Effect, ...]:
         if until <= self.lease_until or until <= now:
             return ()
-        self.lease_until = until
-        return (LeaseMoved(self.order.incarnation, until),)
+        resumes = self.suspension is not None
+        if resumes and not self._may_resume(until, now):
+            return ()
+        self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
+        moved = LeaseMoved(self.order.incarnation, until, self.ending_s)
+        return (moved, Resume(until)) if resumes else (moved,)
+
+    def _may_resume(self, until: float, now: float) -> bool:
+        """Return True if all freezing and ending is finished, and the renewal leaves enough time to thaw."""
+        return self.phase is Phase.SUSPENDED and until - now >= self.times.lease_s / 2
+
+    def _expire(self, now: float) -> tuple[Effect, ...]:
+        """Suspend the groups that allow it, unless the resource hosts may have begun to end them (rule 15)."""
+        self.lapsed_at = self.lease_until
+        if self.limits is not None and now < self._freeze_by:
+            self.suspension = Suspension.begin(self.limits, self.lease_until, now)
+        if self.suspension is None:
+            return self._end(EXPIRED, now)
+        return (Suspend(self.suspension.groups, self.lease_until + ENDING_FRACTION * self.ending_s),)
+
+    def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
+        """End the groups that have reached their limit, and the incarnation if nothing is left."""
+        if suspension.settle_by is not None and now >= suspension.settle_by:
+            return self._end("something was neither frozen nor ended in time", now)
+        kept = suspension.keeping(self.limits or {}, now)
+        reduced = suspension.reduced_to(kept, now)
+        if reduced.is_over(now):
+            return self._end("no group may stay suspended any longer", now)
+        if kept == suspension.groups:
+            return ()
+        self.suspension = reduced
+        return (KeepOnly(kept),)
 
     def _end(self, reason: str, now: float) -> tuple[Effect, ...]:
-        self._ending = self.order.incarnation
+        self._ending, self.suspension = self.order.incarnation, None
         self.lease_until = min(self.lease_until, now) if self.lease_until > 0.0 else now
         return (EndAll(self.order.incarnation, reason),)

@@ -19,7 +19,9 @@ from quorate.core.authority.compose_order import Duties, compose
 from quorate.core.authority.coordinator_handover import LASTING_SUSPICIONS, Handover
 from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.messages import Order, Renewal, Report
+from quorate.core.authority.lease_change import LeaseChange
+from quorate.core.authority.messages import Order, Peer, Renewal, Report
+from quorate.core.authority.patience import Patience
 from quorate.core.authority.renewal import adopt, proof, renew
 from quorate.core.authority.step_context import (
     Answered,
@@ -29,6 +31,7 @@ from quorate.core.authority.step_context import (
     StepContext,
     peer_of,
     put_member,
+    with_times,
 )
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
@@ -70,11 +73,13 @@ class Membership:
         admissions: type[Admissions] = Admissions,
         formation: type[Formation] = Formation,
         handover: type[Handover] = Handover,
+        patience: type[Patience] = Patience,
+        lease_change: type[LeaseChange] = LeaseChange,
     ) -> None:
-        """Create the membership of one node. The last four arguments are the classes that carry out the rules."""
+        """Create the membership of one node. The last six arguments are the classes that carry out the rules."""
         self.node = node
         self.timings = timings
-        """The lease time L, the ending time G, and the slowest heartbeats that this node has with any peer."""
+        """The wanted lease time L and ending time G, and the slowest heartbeats that this node has with any peer."""
         self.paces: Paces | None = None
         """Heartbeat interval and suspicion time towards each other node; None if `timings` holds for all nodes."""
         self.boot_id = boot_id
@@ -115,6 +120,9 @@ class Membership:
             suspicions=suspicions(), admissions=admissions(), formation=formation(at), handover=handover()
         )
         self._duties = self._new_duties(now)
+        self._patience = patience()
+        self._new_lease_change = lease_change
+        self._lease_change = lease_change(timings.lease_times)
         self._order = Order(serial=0)
         self._proved_at = 0.0
         """When the database last proved this node's authority."""
@@ -139,6 +147,16 @@ class Membership:
             and view.position.revision >= known.revision
             and self.is_up(view)
         )
+
+    @property
+    def timings_in_use(self) -> Timings:
+        """The timings with the lease that this node has now. While L changes, they differ from `timings`."""
+        return self.timings.with_lease(self._lease_change.in_use) if self.incarnation else self.timings
+
+    @property
+    def awaited(self) -> frozenset[int]:
+        """The silent nodes for which this node still waits after a silence of all networks (rule 16)."""
+        return self._patience.awaited
 
     @property
     def gives_up(self) -> bool:
@@ -171,8 +189,9 @@ class Membership:
             # order that is made from an empty view would take the lease from a healthy node if the database has a
             # fault, too.
             return Step(self._order, (), (), None)
-        context = StepContext(self.node, self.timings, now, view, report, self.incarnation, busy)
+        context = StepContext(self.node, self.timings_in_use, now, view, report, self.incarnation, busy)
         context.paces, context.wall_s, context.stopped_at_s = self.paces, self.wall_s, self._stopped_at_s
+        silent = self._patience.silent(context)
         self._step_own_incarnation(context)
         context.incarnation = self.incarnation
         if view.epoch != self._epoch:
@@ -183,10 +202,12 @@ class Membership:
         leads = up and self.leads(view, report)
         if up and not self.leaving and not self.gives_up:
             renew(context, leads=leads, proved_at=self._proved_at)
+            self._lease_change.step(context, self.timings.lease_times, self._order)
+            context.timings = self.timings_in_use
             if leads:
-                self._lead(context)
+                self._lead(context, silent)
             else:
-                self._follow(context)
+                self._follow(context, silent)
         serial = self._order.serial
         leaving = self.leaving or self.gives_up
         wanted = compose(context, self._duties, serial=serial, up=up, leads=leads, leaving=leaving)
@@ -207,6 +228,7 @@ class Membership:
             return
         self.incarnation = former.incarnation
         self._order = former
+        self._lease_change.in_use = former.lease_times or self._lease_change.in_use
         for unsettled in (*report.unsettled, *former.unsettled):
             if unsettled.kind == "admission":
                 self._duties.admissions.adopt(unsettled)
@@ -249,7 +271,8 @@ class Membership:
     def _begin_incarnation(self, context: StepContext) -> None:
         self._stopped_at_s = context.stopped_at_s = self._stopped_at_s or self._lease_end(context)
         self.incarnation = self._new_incarnation()
-        context.incarnation = self.incarnation
+        self._lease_change = self._new_lease_change(self.timings.lease_times)
+        context.incarnation, context.timings = self.incarnation, self.timings
         former, self._duties = self._duties, self._new_duties(context.now)
         self._duties.formation.unsettled = former.formation.unsettled
         self._duties.handover = former.handover
@@ -291,19 +314,19 @@ class Membership:
                 stopped_at_s=context.stopped_at_s,
                 software=self.software,
             )
+            request = with_times(request, self._lease_change.in_use)
             context.commit(purposes.Join(), (), (Put(keys.join(self.node), encode(request)),))
         formation = self._duties.formation
         if self.may_form and (self.links_up or formation.unsettled is not None):
-            formation.step(context, self.boot_id)
+            formation.step(context, self.boot_id, self.awaited)
         elif self.may_form:
             formation.reset(context.now)  # the wait for a coordinator begins when this node can hear one
 
     # ---------------------------------------------------------------- tasks about other nodes
 
-    def _lead(self, context: StepContext) -> None:
+    def _lead(self, context: StepContext, silent: frozenset[Peer]) -> None:
         """Do the coordinator's tasks: watch all nodes, admit nodes, and resolve cuts."""
         view = context.view
-        silent = frozenset(context.report.silent)
         self._duties.suspicions.forget_heard(context, silent)
         quiet = self._duties.suspicions.silent_but_alive(context.now, context)
         for node, known in view.up().items():
@@ -320,7 +343,7 @@ class Membership:
         self._duties.suspicions.advance(context, silent, takeover=False)
         self._duties.admissions.step(context)
 
-    def _follow(self, context: StepContext) -> None:
+    def _follow(self, context: StepContext, silent: frozenset[Peer]) -> None:
         """Watch the coordinator, and take over its role if it is lost.
 
         Only the coordinator does not watch itself.
@@ -340,7 +363,6 @@ class Membership:
         heard = context.heard(peer)
         if heard is not None and heard.released_epoch >= known.record.epoch:
             self._duties.handover.take_over(context, known, "the coordinator confirmed its role released")
-        silent = frozenset(context.report.silent)
         self._duties.suspicions.forget_heard(context, silent)
         quiet = self._duties.suspicions.silent_but_alive(context.now, context)
         if context.has_confirmed_end(peer) or (peer in silent and peer not in quiet):
@@ -370,6 +392,8 @@ class Membership:
                     renewal = proof(self.node, self.incarnation, request, outcome)
                     self._proved_at = now if renewal is not None else self._proved_at
                     return renewal
+            case purposes.RecordLeaseTimes():
+                self._lease_change.answered(request, outcome, self.incarnation)
             case purposes.Join() | purposes.WriteOwnEnd() | purposes.TakeOver():
                 pass  # the next step finds the result in the view
         return None

@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from quorate.core.authority.timings import LeaseTimes
 from quorate.model.quorum.member_log import MemberLog
 
 
@@ -71,6 +72,24 @@ class Order:
     end_all: bool = False
     """True if the sentinel must end every resource of this incarnation and confirm that they have ended (rules 3 and
     10)."""
+    lease_times: LeaseTimes | None = None
+    """The times that the member record of this incarnation allows (rule 17); None before the first join."""
+
+
+class GroupLimit(NamedTuple):
+    """Says how long a group may stay suspended, and which resources it has."""
+
+    group: str
+    limit_s: float
+    """0.0 if the group must end with the lease."""
+    resources: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class SuspendLimits:
+    """Tells the sentinel all groups that may run on this node (rule 15). Everything else ends with the lease."""
+
+    groups: tuple[GroupLimit, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,6 +136,8 @@ class Heartbeat:
     log_led: bool = False
     """True if the sender's database member follows a leader, so that a majority of the voters works with this
     member."""
+    suspended: bool = False
+    """True if the sender has lost its lease, and keeps its incarnation (rule 15)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,6 +175,9 @@ class Heard:
     refuses: bool = False
     """True if the peer takes another machine for this node, because one of the two machines runs a copy of the other's
     disk."""
+    suspended: bool = False
+    at: float = 0.0
+    """When the last heartbeat of this incarnation arrived."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,15 +200,19 @@ class Report:
     """Time-out of the armed watchdog, in seconds; 0.0 if no watchdog is armed."""
     order: Order | None = None
     """The order that the sentinel follows. Only the first report to a newly connected service contains it."""
+    lapsed_at: float = 0.0
+    """When a lease of this node last expired; 0.0 if that has never happened."""
+    suspended: tuple[str, ...] | None = None
+    """The ids of the groups that are frozen; None if the node is not suspended (rule 15)."""
 
     def lasting(self) -> tuple[object, ...]:
         """Return everything except the times, and the log positions, which change with each write of the database."""
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
-            *(self.unsettled, self.watchdog_s, self.order),
+            *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.suspended),
             *(
                 (h.peer, h.epoch, h.up, h.acting, h.silent, h.heard, h.mutual, h.ended, h.released_epoch)
                 for h in self.heard
             ),
-            *((h.acknowledged, h.boot_id, h.log_in_use, h.log_led, h.refuses) for h in self.heard),
+            *((h.acknowledged, h.boot_id, h.log_in_use, h.log_led, h.refuses, h.suspended) for h in self.heard),
         )

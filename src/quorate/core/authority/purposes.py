@@ -25,6 +25,10 @@ class ClearSuspicion(LocalValue):
     """Removes the suspicion against this node (rule 3)."""
 
 
+class RecordLeaseTimes(LocalValue):
+    """Writes the lease time and the ending time of this node into its member record (rule 17)."""
+
+
 class TakeOver(LocalValue):
     """Makes this node the coordinator (rule 12)."""
 
@@ -78,6 +82,7 @@ MembershipPurpose = (
     | WriteOwnEnd
     | RenewLease
     | ClearSuspicion
+    | RecordLeaseTimes
     | TakeOver
     | Suspect
     | DeclareDown

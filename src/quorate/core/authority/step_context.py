@@ -6,15 +6,19 @@ database, their outcomes, and the notes that say which rule was applied.
 
 from __future__ import annotations
 
+from typing import TypeVar
+
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.authority.purposes import MembershipPurpose, Purpose
-from quorate.core.authority.timings import Timings
+from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model import keys
-from quorate.model.base import LocalValue, MutableState, encode
-from quorate.model.membership import Attestation, CoordinatorRecord, MemberRecord
+from quorate.model.base import LocalValue, MutableState, encode, replace
+from quorate.model.membership import Attestation, CoordinatorRecord, JoinRequest, MemberRecord
 from quorate.model.records import Committed, Guard, Put, Snapshot, Unchanged, Write
+
+Timed = TypeVar("Timed", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):
@@ -123,6 +127,10 @@ class StepContext(MutableState):
         """Return the heartbeat timings between this node and `node`."""
         return self.timings if self.paces is None else self.timings.at(self.paces.of(node))
 
+    def wait_s(self, record: MemberRecord) -> float:
+        """Return how long the node of `record` must be suspected before it is declared down (rules 7 and 17)."""
+        return times_of(record, self.timings.lease_times).declaration_wait_s
+
     def due(self, when: float) -> None:
         """Ask for another step at the time `when`."""
         self.deadlines.append(when)
@@ -184,6 +192,16 @@ class StepContext(MutableState):
 def attestation_of(record: MemberRecord) -> Attestation | None:
     """Return the report of a fence device or a person that the node is off; None if the node is not suspected."""
     return record.suspicion.attestation if record.state == "up" and record.suspicion is not None else None
+
+
+def times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
+    """Return the longest times on which the node of `record` may rely; `otherwise` if the record names none."""
+    return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
+
+
+def with_times(record: Timed, times: LeaseTimes) -> Timed:
+    """Return the record with these times."""
+    return replace(record, lease_ms=round(times.lease_s * 1000), ending_ms=round(times.ending_s * 1000))
 
 
 def put_member(record: MemberRecord) -> Put:

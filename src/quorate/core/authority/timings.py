@@ -1,16 +1,46 @@
 """Define the timings of a cluster, and every value that is calculated from them, with its formula (design §4).
 
 All values in this module are seconds. People see the timings in milliseconds (`docs/reference/timings.md`). Every pair
-of nodes may have its own heartbeat interval and suspicion time S. The lease time L and the ending time G are the same
-for all nodes.
+of nodes may have its own heartbeat interval and suspicion time S. The lease time L and the ending time G differ between
+nodes only while they are being changed (rule 17).
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 CLOCK_RATE_BOUND = 0.01
 """ρ: the largest error of a clock's rate that the proofs allow for."""
+FREEZING_FRACTION = 0.25
+"""The part of G in which the sentinel may freeze the resource hosts. After it, they end their resources themselves."""
+ENDING_FRACTION = 0.75
+"""The part of G after which a process that has not ended or frozen the resources is killed, and they with it."""
+SUSPICIONS_PER_LEASE = 5
+"""If the lease is longer than that of the profile, the suspicion time is at least the lease divided by this number."""
+
+
+class LeaseTimes(NamedTuple):
+    """The lease time L and the ending time G of one node."""
+
+    lease_s: float
+    ending_s: float
+
+    @property
+    def declaration_wait_s(self) -> float:
+        """(L + G)(1 + ρ)/(1 − ρ): how long a node must be suspected before it is declared down (rule 7).
+
+        The node that declares the other node down measures this time on its own clock.
+        """
+        return (self.lease_s + self.ending_s) * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
+
+    def longest(self, other: LeaseTimes) -> LeaseTimes:
+        """Return the longer lease time and the longer ending time of both."""
+        return LeaseTimes(max(self.lease_s, other.lease_s), max(self.ending_s, other.ending_s))
+
+    def covers(self, other: LeaseTimes) -> bool:
+        """Return True if neither time of `other` is longer."""
+        return self.longest(other) == self
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,12 +87,18 @@ class Timings:
         return replace(self, heartbeat_s=pace.heartbeat_s, suspicion_s=pace.suspicion_s)
 
     @property
-    def declaration_wait_s(self) -> float:
-        """(L + G)(1 + ρ)/(1 − ρ): how long a node must be suspected before it is declared down (rule 7).
+    def lease_times(self) -> LeaseTimes:
+        """The lease time L and the ending time G of these timings."""
+        return LeaseTimes(self.lease_s, self.ending_s)
 
-        The node that declares the other node down measures this time on its own clock.
-        """
-        return (self.lease_s + self.ending_s) * (1 + CLOCK_RATE_BOUND) / (1 - CLOCK_RATE_BOUND)
+    def with_lease(self, times: LeaseTimes) -> Timings:
+        """Return the same timings with another lease time and ending time."""
+        return self if times == self.lease_times else replace(self, lease_s=times.lease_s, ending_s=times.ending_s)
+
+    @property
+    def declaration_wait_s(self) -> float:
+        """How long a node with these timings must be suspected before it is declared down (rule 7)."""
+        return self.lease_times.declaration_wait_s
 
     @property
     def renew_margin_s(self) -> float:
@@ -140,16 +176,17 @@ WIDE = Timings(0.500, 2.500, 5.000, 1.000, 0.100, 1.000, hang_limit_s=2.0)
 PROFILES = {"default": DEFAULT, "fast": FAST, "wide": WIDE}
 
 
-def in_force(profile: str, delay_ms: int = 0, threshold: int = 0) -> Timings:
-    """Return the profile with another heartbeat interval, or another number of heartbeats that may be missed.
+def in_force(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
+    """Return the profile with another heartbeat interval, number of heartbeats that may be missed, or lease time.
 
-    0 keeps the value of the profile. Only the heartbeat interval and the number of missed heartbeats may change while
-    the cluster runs, because no proof depends on them. Other nodes wait for the end of a lease (rule 7). So the lease
-    time L and the ending time G must be the same on every node.
+    0 keeps the value of the profile. Without a `threshold`, a long lease also lengthens the suspicion time.
     """
     timings = PROFILES[profile]
-    missed = threshold or round(timings.suspicion_s / timings.heartbeat_s)
-    heartbeat_s = delay_ms / 1000 if delay_ms else timings.heartbeat_s
-    if not delay_ms and not threshold:
+    if not (delay_ms or threshold or lease_ms):
         return timings
-    return replace(timings, heartbeat_s=heartbeat_s, suspicion_s=round(heartbeat_s * missed, 6))
+    heartbeat_s, lease_s = delay_ms / 1000 or timings.heartbeat_s, lease_ms / 1000 or timings.lease_s
+    missed = round(timings.suspicion_s / timings.heartbeat_s)
+    if lease_s > timings.lease_s:
+        missed = max(missed, int(lease_s / SUSPICIONS_PER_LEASE / heartbeat_s + 1e-9))
+    suspicion_s = round(heartbeat_s * (threshold or missed), 6)
+    return replace(timings, heartbeat_s=heartbeat_s, suspicion_s=suspicion_s, lease_s=lease_s)

@@ -128,6 +128,7 @@ def settings_of(cluster: ClusterSpec) -> HeartbeatSettings:
             "cross_subnet": cluster.cross_subnet_threshold,
             "cross_site": cluster.cross_site_threshold,
         },
+        cluster.lease_ms,
     )
 
 

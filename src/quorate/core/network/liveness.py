@@ -15,7 +15,7 @@ from quorate.core.authority.messages import Heartbeat, Peer
 
 MISSED_LIMIT = 2
 """A path counts as lost if it misses this number of heartbeats that another network delivered."""
-_NEWS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard")
+_NEWS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
 """Returns the fields of a heartbeat that are news if they change."""
 
 

@@ -327,7 +327,7 @@ class Trial:
         while True:
             await asyncio.sleep(PROLONG_INTERVAL_S / 2)
             if self._context is not None:
-                self._context.address_table.refresh(boot_time_s(), True)
+                self._context.address_table.refresh(boot_time_s(), PROLONG_INTERVAL_S)
 
 
 def _wrong_value(definition: PropertyDefinition) -> PropertyValue:

@@ -101,6 +101,9 @@ class Manifest(Value, frozen=True, kw_only=True):
     """False if a failure inside a resource must never stop it. Then `embedded_failure_action` cannot be *recover*."""
     can_be_maintained: bool = True
     """True if failed health checks may be ignored during maintenance (behaviours 03 §14.2)."""
+    can_be_suspended: bool = False
+    """True if the programs of a resource, and the code of its type, may be frozen and go on later. A node without a
+    lease then freezes them instead of killing them. Frozen programs keep their locks on other machines."""
     is_replicated: bool = False
     """True if replicas of the resource stand by on the other possible owners (`sdk.replicated_type`)."""
     keeps_acknowledged_changes: bool = True

@@ -99,6 +99,8 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     """False if the type acknowledges changes before a replica has them."""
     required_proof: ProofLevel = "lease"
     """The proof that the type requires, because the kernel cannot end all its resource handles within G (design §4)."""
+    can_be_suspended: bool = False
+    """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
 
 
 class FailRequest(Value, frozen=True, kw_only=True):
@@ -134,6 +136,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     failback_stable_s: int = 0
     priority: int = 2000
     required_proof: ProofLevel = "lease"
+    suspend_limit_s: int = 60
     anti_affinity_class_names: tuple[str, ...] = ()
     anti_affinity_enforced: bool = False
     affinity_class_names: tuple[str, ...] = ()

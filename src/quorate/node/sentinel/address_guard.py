@@ -68,11 +68,15 @@ class SentinelAddressGuard:
         except (GuardError, OSError) as problem:
             log(f"the address guard cannot be renewed: {problem}")
 
-    def revoke(self) -> None:
-        """Block every protected address now."""
-        if self._guard is not None:
-            with contextlib.suppress(GuardError, OSError):
-                self._guard.revoke()
+    def revoke(self) -> bool:
+        """Block every protected address now. Return False if there is no guard that blocks them."""
+        if self._guard is None:
+            return False
+        try:
+            self._guard.revoke()
+        except (GuardError, OSError):
+            return False
+        return True
 
     def close(self) -> None:
         """Remove the address guard if it protects no address any more."""

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from quorate.core.authority.lease import LeaseState
-from quorate.core.authority.messages import Order, Peer
+from quorate.core.authority.messages import Order, Peer, SuspendLimits
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import HeardFrame, LoopState
@@ -30,6 +30,9 @@ The owners of further sockets connect again, and then report everything again.
 """
 FORMAT: Final = 1
 """The format of the file. A program that knows another format refuses the state, so the former program stays."""
+
+Settings = channel.Peers | channel.Pace | SuspendLimits
+"""The messages that the service sends only when their content changes."""
 
 
 class BadHandOver(ValueError):
@@ -53,8 +56,8 @@ class HandOver:
     """Holds everything that the next program of the sentinel needs."""
 
     loop: LoopState
-    messages: tuple[channel.Peers | channel.Pace, ...]
-    """The last messages of the service about the peers and their timings."""
+    messages: tuple[Settings, ...]
+    """The last messages of the service about the peers, their timings, and the groups."""
     children: tuple[FormerChild, ...]
     heartbeat_sockets: tuple[HeartbeatSocket, ...]
     service: int
@@ -108,6 +111,7 @@ def _encoded(state: HandOver, key: bytes) -> dict[str, object]:
         "format": FORMAT,
         "order": channel.encode(lease.order).decode(),
         "lease_until": lease.lease_until,
+        "ending_s": lease.ending_s,
         "ended": lease.ended,
         "released_epoch": lease.released_epoch,
         "store_role_until": lease.store_role_until,
@@ -164,6 +168,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
         lease=LeaseState(
             order=order,
             lease_until=float(raw["lease_until"]),
+            ending_s=float(raw["ending_s"]),
             ended=str(raw["ended"]),
             released_epoch=int(raw["released_epoch"]),
             store_role_until=float(raw["store_role_until"]),
@@ -183,8 +188,8 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
     )
 
 
-def _messages(lines: Iterable[str]) -> Iterable[channel.Peers | channel.Pace]:
+def _messages(lines: Iterable[str]) -> Iterable[Settings]:
     for line in lines:
         message = channel.decode(line.encode())
-        if isinstance(message, channel.Peers | channel.Pace):
+        if isinstance(message, Settings):
             yield message

@@ -35,7 +35,7 @@ class HangDetector:
     """Detects if the service process hangs. All times are boot times in seconds."""
 
     def __init__(self, hang_limit_s: float) -> None:
-        self._hang_limit_s = hang_limit_s
+        self.hang_limit_s = hang_limit_s
         self._since = 0.0
         self._limit_s: float | None = None
         self._wait_before_s: float | None = None
@@ -52,7 +52,7 @@ class HangDetector:
         """Note that the service has shown progress."""
         if self._limit_s is not None:
             self._begin(now)
-            self._limit_s = self._hang_limit_s
+            self._limit_s = self.hang_limit_s
 
     def stalled(self, now: float) -> None:
         """Begin again after the sentinel itself did not run, as on a frozen machine.
@@ -67,7 +67,7 @@ class HangDetector:
 
     def needs_processor_wait(self, now: float) -> bool:
         """Return True if the service is silent, so that the caller must measure how long it waits for a processor."""
-        return self._limit_s is not None and now - self._since >= SILENT_FRACTION * self._hang_limit_s
+        return self._limit_s is not None and now - self._since >= SILENT_FRACTION * self.hang_limit_s
 
     def note_processor_wait(self, total_s: float, now: float) -> None:
         """Take the measured number of seconds that the service has waited for a processor since its start."""
@@ -83,7 +83,7 @@ class HangDetector:
         if self._limit_s is None:
             return None
         if self._wait_before_s is None:
-            return self._since + SILENT_FRACTION * self._hang_limit_s
+            return self._since + SILENT_FRACTION * self.hang_limit_s
         return self._since + self._limit_s + self._waited_s
 
     def silent_s(self, now: float) -> float | None:

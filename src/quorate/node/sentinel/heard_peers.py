@@ -32,6 +32,8 @@ def heard_peers(
             log_led=beat.log_led,
             seen_log=exchange.own_log_seen.get(beat.sender.node),
             refuses=now - exchange.refused_at.get(beat.sender.node, -CLAIM_KEPT_S) < CLAIM_KEPT_S,
+            suspended=beat.suspended,
+            at=at,
         )
         for beat, at in links.latest_heartbeats()
     )

@@ -16,7 +16,7 @@ from typing import Final
 
 from quorate.node.hardening import log
 from quorate.node.sentinel.holdings import Holdings, close_handle, end_holding, in_ending_order
-from quorate.node.sentinel.processes import Children
+from quorate.node.sentinel.processes import HOST_PREFIX, Children
 from quorate.node.sentinel.service_connection import listen
 from quorate.runtime.clock import boot_time_s
 from quorate.wire import holdings as messages
@@ -24,7 +24,6 @@ from quorate.wire.holdings import Holding, OtherHolding
 
 LEFTOVERS_LIMIT_S: Final = 2.0
 LEFTOVERS_RETRY_S: Final = 1.0
-HOST_PREFIX: Final = "host-"
 
 
 def _process_of(connection: socket.socket) -> int:
@@ -39,9 +38,9 @@ class LeftoversRemain(Exception):
 class HoldingsServer:
     """Keeps the list of the processes and addresses that the resources of one node use, and ends them.
 
-    The parameter `held` tells if the lease is valid. `ended` is called when all processes and addresses of an
-    incarnation have certainly ended. `host_of` returns the name of the resource host with a process id, or "". A host
-    that was renamed does not know its present name.
+    The parameter `held` tells if resource hosts may start something. `ended` is called when all processes and addresses
+    of an incarnation have certainly ended. `host_of` returns the name of the resource host with a process id, or "". A
+    host that was renamed does not know its present name.
     """
 
     def __init__(

@@ -19,7 +19,6 @@ class KnownCluster:
 
     node: int
     """The number of this node."""
-    profile: str
     timings: Timings
     paces: Paces
     addresses: dict[int, dict[str, str]]
@@ -40,7 +39,6 @@ class KnownCluster:
         locations = {n: NodeLocation(str(spec.get("site", "")), addresses[n]) for n, spec in nodes.items()}
         return KnownCluster(
             node=node,
-            profile=settings.profile,
             timings=settings.timings(),
             paces=paces_of(settings, node, locations),
             addresses=addresses,

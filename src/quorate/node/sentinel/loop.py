@@ -10,8 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from quorate.core.authority.heartbeat_intervals import Paces, between
-from quorate.core.authority.lease import EndAll, Lease, LeaseMoved, LeaseState, ServiceHung
+from quorate.core.authority.lease import Effect, Lease, LeaseState
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal, Report
+from quorate.core.authority.suspension import Limits
 from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
@@ -50,7 +51,7 @@ class Send:
     frame: Frame
 
 
-Output = Send | Report | EndAll | LeaseMoved | ServiceHung
+Output = Send | Report | Effect
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,8 +103,7 @@ class SentinelLoop:
     ) -> None:
         self.node = node
         self.timings = timings
-        """The length L of a lease, the time G for ending resources, the hang limit, and the heartbeat timings within a
-        subnet."""
+        """The hang limit, and the heartbeat timings within a subnet."""
         self.paces = paces or Paces(timings.pace)
         """The heartbeat interval and the suspicion time S for each peer."""
         self._quickest_s, self._slowest = self.paces.quickest_s, self.paces.slowest
@@ -262,9 +262,9 @@ class SentinelLoop:
             self._schedule.follow(node, now)
 
     def retime(self, timings: Timings, now: float, paces: Paces | None = None) -> None:
-        """Change the timings of heartbeats. The length of a lease and the time for ending resources do not change.
+        """Change the timings of heartbeats. The length of a lease does not change here, but with an order.
 
-        See `core.authority.timings.in_force`. Nodes learn of a change one after the other. Therefore each pair of nodes
+        Nodes learn of a change one after the other. Therefore each pair of nodes
         first uses the shorter of both heartbeat intervals and the longer of both suspicion times. A pair uses the new
         values when every node has learned of them. So no node is suspected because of a changed setting.
         """
@@ -318,6 +318,19 @@ class SentinelLoop:
         self._send_heartbeats(now)
         self._report(now)
 
+    def limit_suspension(self, limits: Limits | None) -> None:
+        """Take the groups that may run on this node. With None, the node ends all resources when its lease expires."""
+        self.lease.limits = limits
+
+    def settled(self, frozen: frozenset[str], now: float) -> None:
+        """Note that these groups are certainly frozen, and that all other resources have ended."""
+        self._outputs += self.lease.settled(frozen, now)
+        self._report(now)
+
+    def end(self, reason: str, now: float) -> None:
+        """End all resources of the present incarnation for good, whether they run or are frozen."""
+        self._outputs += self.lease.end(reason, now)
+
     def stopping(self, now: float) -> None:
         """Release the role of coordinator at once, because the service is being stopped (rule 12)."""
         self.lease.release_role()
@@ -355,7 +368,7 @@ class SentinelLoop:
         """Return when the service must renew the lease through the database, unless an acknowledgement comes before."""
         coordinator = self.lease.order.coordinator
         pace = self._slowest if coordinator == self.node else self.paces.of(coordinator)
-        return self.lease.lease_until - self.timings.renew_margin_with(pace.heartbeat_s)
+        return self.lease.lease_until - self.timings.with_lease(self.lease.times).renew_margin_with(pace.heartbeat_s)
 
     def _report_due_at(self) -> float:
         """Return when the service needs a report because acknowledgements are missing.
@@ -420,6 +433,7 @@ class SentinelLoop:
             log=self.log,
             log_in_use=self.log_in_use,
             log_led=self.log_led,
+            suspended=lease.suspension is not None,
         )
 
     def _report(self, now: float, *, with_order: bool = False) -> None:
@@ -439,6 +453,8 @@ class SentinelLoop:
                 unsettled=lease.order.unsettled,
                 watchdog_s=self.watchdog_s,
                 order=lease.order if with_order else None,
+                lapsed_at=lease.lapsed_at,
+                suspended=None if lease.suspension is None else tuple(sorted(lease.suspension.groups)),
             )
         )
 

@@ -14,16 +14,18 @@ import itertools
 import os
 import selectors
 from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process.processor_wait import ProcessorWait
 from quorate.core.authority.timings import Timings
+from quorate.files.control_groups import is_thawed
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
-from quorate.node.sentinel.holdings_server import HOST_PREFIX, HoldingsServer
+from quorate.node.sentinel.holdings_server import HoldingsServer
 from quorate.node.sentinel.process_rights import ProcessRights
-from quorate.node.sentinel.processes import HANG_LIMIT_S, Child, Children, FormerChild
+from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, Child, Children, FormerChild
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -37,8 +39,6 @@ FORMER_SERVICE: Final = "former-service"
 CONSOLE: Final = "console"
 SERVICE_HANGS: Final = "the service has not responded"
 """The first words of the log line about this stop. The lab counts the lines with these words."""
-END_LIMIT_FRACTION: Final = 0.75
-"""The part of the ending time G in which a resource host can end its resources itself after the end of the lease."""
 
 
 class NodeProcesses:
@@ -61,14 +61,15 @@ class NodeProcesses:
         self.children = Children(file_paths.log, self._started, self._ended, self._may_start, ProcessRights(file_paths))
         self._file_paths = file_paths
         self._has_console = bool(options.get("console_port", 7404))
-        self._ending_s = timings.ending_s
         self._selector = selector
         self._holdings_server = holdings_server
         self._guard = guard
         self._send = send
         self.hang_detector = HangDetector(timings.hang_limit_s)
         self._service_wait = ProcessorWait(0)
-        self._is_stand_in = False
+        self.is_stand_in = False
+        self.cannot_suspend = ""
+        """Why this node ends all its groups when its lease expires; empty if it can suspend them."""
         self._upgrade = ""
         """The id of the upgrade whose service has not started yet; "" if there is none."""
         self._request = ""
@@ -76,12 +77,22 @@ class NodeProcesses:
 
     # ---------------------------------------------------------------- start and end
 
+    def divide(self) -> Path | None:
+        """Make the control groups of this node. Return the one that can be frozen; None if there is none."""
+        try:
+            groups = self.children.groups = divide_group()
+        except NotDivided as why:
+            self.cannot_suspend = str(why)
+            log(f"no group can be suspended, and service and database have no processor weight: {why}")
+            return None
+        if not groups.has_weights:
+            log(f"service and database have no processor weight: {groups.top} does not have the controller for it")
+        if not (groups.resources / "cgroup.kill").exists():
+            self.cannot_suspend = "the kernel is older than Linux 5.14"
+        return None if self.cannot_suspend else groups.resources
+
     def start(self, now: float) -> None:
         """Start the shared resource host and the service, and prepare the folder of the console."""
-        try:
-            self.children.resources_group = divide_group()
-        except NotDivided as why:
-            log(f"service and database have no processor weight, only their nice value: {why}")
         self.run_host("shared", now)
         self.children.keep(SERVICE, SERVICE_PROGRAM, now, essential=True)
         if self._has_console:
@@ -101,12 +112,11 @@ class NodeProcesses:
     def _host_argv(self, name: str) -> tuple[str, ...]:
         """Return the command line of a resource host."""
         paths = self._file_paths
-        end_limit_ms = int(self._ending_s * END_LIMIT_FRACTION * 1000)
         return (
             *python_module("quorate.resource_host", "--name", name),
             *("--socket", str(paths.hosts / f"{name}.sock"), "--lease", str(paths.lease_page)),
             *("--holdings", str(paths.holdings_socket), "--guard", self._guard or "-"),
-            *("--end-limit-ms", str(end_limit_ms), "--secret-keys", str(paths.secret_keys)),
+            *("--secret-keys", str(paths.secret_keys)),
             *("--heartbeat-keys", str(paths.heartbeat_key)),
             *("--replicas", str(paths.replicas), "--start-notes", str(paths.start_notes)),
         )
@@ -134,13 +144,13 @@ class NodeProcesses:
 
     def report(self) -> None:
         """Tell the service which processes run."""
-        self._send(channel.Processes(self.children.running(), self._request))
+        self._send(channel.Processes(self.children.running(), self._request, self.cannot_suspend))
 
     # ---------------------------------------------------------------- upgrades
 
     def stand_in(self) -> None:
         """Only send signals to the processes from now on, because they are no children of this process."""
-        self._is_stand_in = True
+        self.is_stand_in = True
         for child in self.children.table.values():
             if child.handle >= 0:
                 self._selector.unregister(child.handle)
@@ -210,9 +220,13 @@ class NodeProcesses:
         A resource host may start only when all programs and addresses of the former host have ended. The service relies
         on this: if a resource host has ended, the resources of that host have also ended.
         """
-        if self._is_stand_in:
+        if self.is_stand_in:
             return False
-        return not name.startswith(HOST_PREFIX) or self._holdings_server.is_clear_of(name.removeprefix(HOST_PREFIX))
+        if not name.startswith(HOST_PREFIX):
+            return True
+        groups = self.children.groups
+        is_frozen = groups is not None and not is_thawed(groups.resources)
+        return self._holdings_server.is_clear_of(name.removeprefix(HOST_PREFIX)) and not is_frozen
 
     def _reap(self, child: Child) -> None:
         self._selector.unregister(child.handle)

@@ -22,12 +22,13 @@ from quorate.adapters.process.proc import state_of
 from quorate.files.growing_logs import MAX_LOG_BYTES, former_log
 from quorate.node.hardening import log
 from quorate.node.processor_priority import raise_priority, reset_priority
-from quorate.node.sentinel.processor_groups import join_group, join_node
+from quorate.node.sentinel.processor_groups import NodeGroups, join_group
 
 _PR_SET_PDEATHSIG: Final = 1
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 ENDING_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+HOST_PREFIX: Final = "host-"
 PAUSE_FIRST_S: Final = 0.05
 PAUSE_LIMIT_S: Final = 5.0
 STEADY_S: Final = 10.0
@@ -116,11 +117,8 @@ class Children:
         self._on_ended = on_ended
         self._may_start = may_start
         self._confine = confine
-        self.resources_group: Path | None = None
-        """The control group for children that are not essential.
-
-        If it is None, they stay in the sentinel's control group.
-        """
+        self.groups: NodeGroups | None = None
+        """The control groups for the children. If it is None, they stay in the sentinel's control group."""
         self.table: dict[str, Child] = {}
         self._hanging_since: dict[tuple[str, int], float] = {}
 
@@ -182,8 +180,8 @@ class Children:
         child = self.table[name]
         child.essential = True
         raise_priority(child.pid)
-        if self.resources_group is not None:
-            join_node(self.resources_group, child.pid)
+        if self.groups is not None:
+            join_group(self.groups.node, child.pid)
 
     def end(self, name: str, number: int = signal.SIGTERM) -> None:
         """Send a signal that ends the process, and do not start the process again."""
@@ -295,8 +293,8 @@ class Children:
                 raise_priority()
             else:
                 reset_priority()
-                if self.resources_group is not None:
-                    join_group(self.resources_group)
+                if self.groups is not None:
+                    join_group(self.groups.hosts if child.name.startswith(HOST_PREFIX) else self.groups.tools)
             with contextlib.suppress(OSError):  # the process only needs more processor time
                 kernel.set_timer_slack(DATABASE_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)

@@ -1,8 +1,8 @@
 """Run the sentinel process: its loop waits for input and carries out what `node.sentinel.loop` decides (design §2).
 
 Each step of the loop first reads the messages that have arrived, then checks the time, then carries out the decisions.
-When the lease expires, the sentinel ends all programs and addresses of resources, even if the service or the resource
-hosts hang.
+When the lease expires, the sentinel freezes or ends all programs of resources and removes their addresses, even if the
+service or the resource hosts hang.
 
 The sentinel is small on purpose: it uses plain dataclasses and the standard library. The sentinel's memory is never
 swapped out, and the sentinel has real-time priority if the machine allows that.
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import math
 import os
 import selectors
 import signal
@@ -21,21 +22,22 @@ import tomllib
 from typing import Final, cast
 
 from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.lease import EndAll, LeaseMoved, ServiceHung
-from quorate.core.authority.messages import Order, Renewal, Report
-from quorate.core.authority.timings import Pace, in_force
+from quorate.core.authority.lease import EXPIRED, EndAll, KeepOnly, LeaseMoved, Resume, ServiceHung, Suspend
+from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
+from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, Pace
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import harden, lock_for_process, log
 from quorate.node.sentinel.address_guard import SentinelAddressGuard
 from quorate.node.sentinel.drills import DrillRunner, addresses_of_others
 from quorate.node.sentinel.fabric_routes import FabricRoutes
-from quorate.node.sentinel.hand_over import EndOfNode, HandOver
+from quorate.node.sentinel.freezer import Freezer
+from quorate.node.sentinel.hand_over import EndOfNode, HandOver, Settings
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
 from quorate.node.sentinel.holdings import Holdings, boot_id
 from quorate.node.sentinel.holdings_server import HoldingsServer
 from quorate.node.sentinel.known_cluster import KnownCluster
-from quorate.node.sentinel.loop import Send, SentinelLoop
+from quorate.node.sentinel.loop import Output, Send, SentinelLoop
 from quorate.node.sentinel.next_program import CONTINUE, TRY, NextProgram, take_over, try_state
 from quorate.node.sentinel.node_processes import NodeProcesses
 from quorate.node.sentinel.path_reports import PathReporter
@@ -50,6 +52,7 @@ from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
 ENDS_RESOURCES: Final = "ending all programs and addresses"
 """The first words of the log line about this stop. The lab counts the lines with these words."""
+STOPPING: Final = "the node is stopping"
 CHILD_END_LIMIT_S: Final = 5.0
 """Seconds after SIGTERM until a child is killed. A child that hangs must not keep the node from stopping."""
 CHECK_INTERVAL_S: Final = 0.04
@@ -89,14 +92,14 @@ class Sentinel:
         self._lock = lock
         self._former = former
         known = KnownCluster.read(file_paths)
-        self.node, self._profile, self.timings = known.node, known.profile, known.timings
+        self.node = known.node
         file_paths.hosts.mkdir(parents=True, exist_ok=True)
         boot = boot_id(file_paths.boot_id)
         self._selector = selectors.DefaultSelector()
         self._holdings_server = HoldingsServer(
             Holdings(file_paths.holdings, boot),
             self._selector,
-            self._lease_is_valid,
+            lambda: self.loop.lease.goes_on(boot_time_s()),
             self._all_ended,
             lambda process: self._processes.host_of(process),  # noqa: PLW0108 - created below
         )
@@ -120,7 +123,7 @@ class Sentinel:
         self._drills = DrillRunner(self._holdings_server.holdings)
         self.loop = SentinelLoop(
             self.node,
-            self.timings,
+            known.timings,
             session=session,
             boot_id=boot,
             ended=ended,
@@ -157,12 +160,21 @@ class Sentinel:
         self._processes = NodeProcesses(
             file_paths,
             options,
-            self.timings,
+            known.timings,
             self._selector,
             self._holdings_server,
             self._address_guard.table,
             self._service_connection.send,
         )
+        self._freezer: Freezer | None = None
+        if (frozen_group := self._processes.divide()) is not None:
+            self._freezer = Freezer(
+                frozen_group,
+                self._holdings_server.holdings,
+                self._lease_page,
+                lambda groups: self.loop.settled(groups, boot_time_s()),
+            )
+            self._freezer.kill_all()  # a former sentinel can have left it frozen
         self._next_program = NextProgram(
             file_paths,
             options,
@@ -171,8 +183,8 @@ class Sentinel:
             self._service_connection.send,
             self._processes.stand_in,
         )
-        self._settings_of_peers: dict[type, channel.Peers | channel.Pace] = {}
-        """The last message of each kind about the peers and their timings."""
+        self._settings: dict[type, Settings] = {}
+        """The last message of each kind about the peers, their timings, and the groups."""
         self._lease_renewed = False
         self._bind_at = self._bound_at = self._checked_at = 0.0
         self._stopping = False
@@ -231,7 +243,7 @@ class Sentinel:
             return None
         return HandOver(
             loop=loop,
-            messages=tuple(self._settings_of_peers.values()),
+            messages=tuple(self._settings.values()),
             children=self._processes.children.state(),
             heartbeat_sockets=self._network.open_sockets(),
             service=service,
@@ -250,14 +262,17 @@ class Sentinel:
         for when in (self._stop_limit_at or None, self._kill_at or None, self._processes.deadline(), self._bind_at):
             if when is not None:
                 due.append(when)
-        ready = self._selector.select(max(0.0, min(due) - now))
-        if boot_time_s() - max(now, min(due)) > STALL_S:
+        wake_at = min(*due, (self._freezer and self._freezer.deadline()) or math.inf)
+        ready = self._selector.select(max(0.0, wake_at - now))
+        if boot_time_s() - max(now, wake_at) > STALL_S:
             self._processes.hang_detector.stalled(boot_time_s())
             self.loop.exchange.paths.stalled(boot_time_s())
         for callback in dict.fromkeys(key.data for key, _ in ready):  # all heartbeat sockets have the same callback
             callback()
         now = boot_time_s()
         self.loop.tick(now)
+        self._carry_out()
+        self._use_freezer(None)
         self._carry_out()
         if self._lease_renewed:
             self._lease_renewed = False
@@ -301,7 +316,11 @@ class Sentinel:
                 self._processes.children.kill(name)
 
     def _carry_out(self) -> None:
-        for output in self.loop.take():
+        while outputs := self.loop.take():
+            self._carry_out_all(outputs)
+
+    def _carry_out_all(self, outputs: list[Output]) -> None:
+        for output in outputs:
             match output:
                 case Send(node=node, network=network, frame=frame):
                     self._network.send(node, network, frame)
@@ -309,10 +328,17 @@ class Sentinel:
                     self._service_connection.send(output)
                 case EndAll(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)
-                case LeaseMoved(incarnation=incarnation, until=until):
+                case Suspend() | KeepOnly() | Resume():
+                    self._use_freezer(output)
+                case LeaseMoved(incarnation=incarnation, until=until, ending_s=ending_s):
                     self._lease_renewed = True
                     self._holdings_server.holdings.begin_incarnation(incarnation)
-                    self._lease_page.write(incarnation_hash(incarnation), until)
+                    self._lease_page.write(
+                        incarnation_hash(incarnation),
+                        until,
+                        freezing_s=FREEZING_FRACTION * ending_s if self._freezer else 0.0,
+                        end_limit_s=ENDING_FRACTION * ending_s,
+                    )
                     self._address_guard.renew(until)
                     self._watchdog.arm()  # a node gets its first lease right after its admission
                     self.loop.watchdog_s = self._watchdog.armed_s
@@ -326,6 +352,8 @@ class Sentinel:
             self._processes.replace_service(boot_time_s())
         elif not self._stop_limit_at and not self._stopping:
             self._next_program.execute_wanted()
+            if self._processes.is_stand_in:
+                self._limit_suspension()
 
     def _move_routes(self, now: float) -> None:
         for node, fabric in self._fabric_addresses.items():
@@ -362,16 +390,19 @@ class Sentinel:
             case channel.Progress():
                 self.loop.progress(now)
             case channel.Peers():
-                self._settings_of_peers[channel.Peers] = message
+                self._settings[channel.Peers] = message
                 self._fabric_addresses = message.fabric
                 self._fabric.choice.metrics = message.metrics
                 self.loop.exchange.paths.history_length = message.history_length
                 self._learn(message.addresses)
-            case channel.Pace(delay_ms=delay_ms, threshold=threshold, peers=peers):
-                self._settings_of_peers[channel.Pace] = message
-                self.timings = in_force(self._profile, delay_ms, threshold)
+            case SuspendLimits():
+                self._settings[SuspendLimits] = message
+                self._limit_suspension()
+            case channel.Pace(timings=timings, peers=peers):
+                self._settings[channel.Pace] = message
+                self._processes.hang_detector.hang_limit_s = timings.hang_limit_s
                 by_node = {node: Pace(beat / 1000, silence / 1000) for node, (beat, silence) in peers.items()}
-                self.loop.retime(self.timings, now, Paces(self.timings.pace, by_node))
+                self.loop.retime(timings, now, Paces(timings.pace, by_node))
             case channel.MemberProgress(log=member_log, in_use=in_use, led=led):
                 self.loop.member_log(member_log, now, in_use=in_use, led=led)
             case channel.HeartbeatKeys():
@@ -405,13 +436,47 @@ class Sentinel:
 
     # ---------------------------------------------------------------- endings
 
-    def _lease_is_valid(self) -> bool:
-        return self.loop.lease.valid(boot_time_s())
+    def _limit_suspension(self) -> None:
+        """Let the lease suspend groups, unless this process must end all resources with the lease.
+
+        A stand-in is not the parent of the resource hosts, so its end would not end them.
+        """
+        known = self._settings.get(SuspendLimits)
+        if (
+            isinstance(known, SuspendLimits)
+            and self._freezer
+            and not (self._stop_limit_at or self._processes.is_stand_in)
+        ):
+            self._freezer.learn(known.groups)
+            self.loop.limit_suspension({one.group: one.limit_s for one in known.groups})
+        else:
+            self.loop.limit_suspension(None)
+
+    def _use_freezer(self, effect: Suspend | KeepOnly | Resume | None) -> None:
+        """Carry out an effect of a suspension, or check it. End the incarnation if something may still run."""
+        if self._freezer is None or self.loop.lease.revoked:
+            return
+        try:
+            match effect:
+                case Suspend(groups=groups, by=by):
+                    self._freezer.suspend(groups, by, addresses_are_blocked=self._address_guard.revoke())
+                case KeepOnly(groups=groups):
+                    self._freezer.keep_only(groups)
+                case Resume(by=by):
+                    self._freezer.resume(by)
+                case None:
+                    self._freezer.check(boot_time_s())
+        except OSError as problem:
+            self.loop.end(f"{EXPIRED}, and {problem}", boot_time_s())
 
     def _end_all(self, incarnation: str, reason: str) -> None:
         log(f"{ENDS_RESOURCES} of incarnation {incarnation}: {reason}")
-        self._lease_page.write(incarnation_hash(incarnation), 0.0)
+        self._lease_page.write(
+            incarnation_hash(incarnation), 0.0, end_limit_s=ENDING_FRACTION * self.loop.lease.ending_s
+        )
         self._address_guard.revoke()
+        if self._freezer is not None:
+            self._freezer.kill_all()
         self._holdings_server.end_all(incarnation, self._processes.children)
 
     def _all_ended(self, incarnation: str) -> None:
@@ -426,7 +491,10 @@ class Sentinel:
         if self._stop_limit_at or not self._service_connection.connected:
             self._end_node()
         else:
+            if self.loop.lease.suspension is not None:  # frozen groups cannot stop in order
+                self.loop.end(STOPPING, boot_time_s())
             self._stop_limit_at = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
+            self._limit_suspension()
             self._service_connection.send(channel.StopNode())
 
     def _end_node(self) -> None:
@@ -434,9 +502,8 @@ class Sentinel:
         self._stopping = True
         self._stop_limit_at = 0.0
         self._kill_at = boot_time_s() + CHILD_END_LIMIT_S
-        for effect in self.loop.lease.end("the node is stopping", boot_time_s()):
-            if isinstance(effect, EndAll):
-                self._end_all(effect.incarnation, effect.reason)
+        self.loop.end(STOPPING, boot_time_s())
+        self._carry_out()
         for name in list(self._processes.children.table):
             self._processes.children.end(name)
 

@@ -1,7 +1,7 @@
 """Adapt the intervals of this node's heartbeats to the present configuration (behaviours 02 §4.1).
 
 `core.authority.heartbeat_intervals` computes the intervals, and `node.sentinel.loop` changes them safely. The length of
-a lease (L) and the time for ending resources (G) cannot change while a cluster runs. Code that waits for any node uses
+a lease follows in its own steps (`core.authority.lease_change`). Code that waits for any node uses
 the slowest heartbeat interval.
 """
 
@@ -36,8 +36,7 @@ class HeartbeatIntervals:
         context.timings = membership.timings = timings_of(cluster).at(paces.slowest)
         membership.paces = paces
         return channel.Pace(
-            cluster.same_subnet_delay_ms,
-            cluster.same_subnet_threshold,
+            timings_of(cluster),
             {
                 node: (round(pace.heartbeat_s * 1000, 3), round(pace.suspicion_s * 1000, 3))
                 for node, pace in sorted(paces.by_node.items())

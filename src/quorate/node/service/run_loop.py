@@ -7,7 +7,7 @@ import math
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
 
-from quorate.core.authority.messages import Order, Renewal
+from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import Note
 from quorate.core.group_run import BringOnline
 from quorate.model.resources.workload import ResourceSpec
@@ -143,7 +143,7 @@ class RunLoop:
             self._decisions.step(self._stepped_at)
             for output in self._decisions.take():
                 match output:
-                    case Order():
+                    case Order() | SuspendLimits():
                         self._context.send_to_sentinel(output)
                     case Renewal():
                         self._context.send_to_sentinel(output)

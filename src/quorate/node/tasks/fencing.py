@@ -90,6 +90,7 @@ class FencingTask:
             target
             for target, since in self._seen_at.items()
             if target not in self._begun
+            and target.node not in self._context.membership.awaited
             and now - since >= wait_before_fencing_s(self._view, target, self._context.timings)
             and not self._runs_again(target)
         )

@@ -1,6 +1,6 @@
 """Keep the service addresses of one resource host on their interfaces, and notice when the kernel loses one.
 
-The kernel removes an address after ADDRESS_LIFETIME_S seconds. The watchdog thread extends this time while the lease is
+The kernel removes an address at the end of its lifetime. The watchdog thread extends this time while the lease is
 valid, so the address stays even if the event loop is blocked. If the whole resource host has ended or hangs, the kernel
 removes the address some seconds later. The packet filter blocks the address much earlier, at the end of the lease.
 """
@@ -27,13 +27,7 @@ from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
-
-ADDRESS_LIFETIME_S: Final = 10
-"""Seconds until the kernel removes an address.
-
-This time is longer than the longest lease (profile `wide`: 5 s). With a shorter time, a healthy address would be lost
-if the machine hangs for a moment.
-"""
+from quorate.wire.lease_page import address_lifetime_s
 
 PROLONG_INTERVAL_S: Final = 2.0
 KNOWN_S: Final = 0.2
@@ -56,6 +50,7 @@ class AddressTable:
         self._held: dict[InterfaceAddress, Callable[[str], object]] = {}
         self._lock = threading.Lock()  # the watchdog thread must not extend an address that the loop is deleting
         self._prolonged_s = 0.0
+        self._lifetime_s = int(address_lifetime_s(0.0))
         self.neighbours = Neighbours()
         self._links: list[Link] = []
         self._known: dict[InterfaceAddress, None] = {}
@@ -107,7 +102,7 @@ class AddressTable:
         with self._lock:
             with contextlib.suppress(OSError):  # only for IPv4; without it, lost addresses come online again
                 self._routes().keep_secondaries(address.interface_index)
-            self._routes().add_address(address, ADDRESS_LIFETIME_S)
+            self._routes().add_address(address, self._lifetime_s)
             self._held[address] = on_loss
         self._known[address] = None
 
@@ -125,18 +120,19 @@ class AddressTable:
         """Return True if this resource host has added the address to an interface and has not removed it."""
         return address in self._held
 
-    def refresh(self, now_s: float, lease_is_valid: bool) -> None:
+    def refresh(self, now_s: float, lease_left_s: float) -> None:
         """Extend the lifetimes of the addresses if the lease is valid.
 
         The watchdog thread calls this function regularly.
         """
-        if not lease_is_valid or not self._held or now_s < self._prolonged_s + PROLONG_INTERVAL_S:
+        self._lifetime_s = int(address_lifetime_s(lease_left_s))
+        if not lease_left_s or not self._held or now_s < self._prolonged_s + PROLONG_INTERVAL_S:
             return
         self._prolonged_s = now_s
         with self._lock:
             for address in list(self._held):
                 with contextlib.suppress(OSError):  # the interface may be missing; health checks notice that
-                    self._routes().add_address(address, ADDRESS_LIFETIME_S)
+                    self._routes().add_address(address, self._lifetime_s)
 
     def close(self) -> None:
         """Close all sockets."""

@@ -16,6 +16,7 @@ import asyncio
 import contextlib
 import os
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -81,6 +82,8 @@ class HostedUnits(Units):
         holding = UnitHolding(unit, status.control_group)
         await self._holdings.register(self._resource_id, holding)
         self._held[unit], self._members[unit] = holding, form.members
+        if not self._lease_is_valid():
+            raise HoldRefused("this node's lease has expired in the meantime")
         try:
             if form.needs_stop:
                 write_stop_list(unit, form.members)
@@ -102,7 +105,17 @@ class HostedUnits(Units):
                 f"the program of {unit} has left the control group of the unit, probably through su; "
                 "set User= in the unit instead"
             )
+        if not form.needs_stop and not status.has_watchdog:
+            await self._allow_freezing(holding)
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
+
+    async def _allow_freezing(self, holding: UnitHolding) -> None:
+        """Tell the sentinel that it may freeze a unit. Before, systemd counts the time of its start."""
+        started = replace(holding, may_freeze=True)
+        await self._holdings.register(self._resource_id, started)
+        if self._held.get(holding.unit) is holding:
+            self._held[holding.unit], started = started, holding
+        await self._holdings.release(self._resource_id, started)
 
     @override
     async def stop(self, unit: str) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from quorate.model.base import LocalValue, replace
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import running_time_s
 
 
 class RunningCall(LocalValue):
@@ -43,7 +43,7 @@ class CallTable:
     @contextmanager
     def running(self, resource_id: str, call: str, limit_s: float, *, pending: bool = False) -> Iterator[None]:
         """Add a call to the table, and remove the call at the end of this context."""
-        now_s = boot_time_s()
+        now_s = running_time_s()
         number = next(self._numbers)
         self._calls[number] = RunningCall(resource_id, call, now_s, limit_s, None if pending else now_s + limit_s)
         try:
@@ -53,14 +53,14 @@ class CallTable:
 
     def cancelled(self, resource_id: str) -> None:
         """Set a time limit for the pending calls of a resource, because these calls were cancelled."""
-        now_s = boot_time_s()
+        now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.ends_by_s is None:
                 self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
         """Begin the time limits of the calls of a resource again, unless its report of progress repeats the last."""
-        now_s = boot_time_s()
+        now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.ends_by_s is not None and report != call.last_report:
                 self._calls[number] = replace(call, ends_by_s=now_s + call.limit_s, last_report=report)

@@ -15,7 +15,7 @@ from typing import Final, assert_never
 
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
 from quorate.resource_host.type_code import Allowance, readable
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import paused_s, running_time_s
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
@@ -45,7 +45,7 @@ class RepeatedCheck:
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
         """Try the check at once and then regularly, unless it runs with these settings already.
 
-        `online_since_s` is the boot time at which the resource came online.
+        `online_since_s` is the running time at which the resource came online.
         """
         times = spec.health_check_interval_ms, spec.health_check_timeout_ms, spec.health_check_start_ms
         settings = (spec.health_check, spec.health_check_user, spec.health_check_failures, *times)
@@ -69,8 +69,11 @@ class RepeatedCheck:
         check_id, interval_s, failures = spec.health_check_id, spec.health_check_interval_ms / 1000, 0
         while True:
             has_passed = self.result is not None and self.result.has_passed
-            is_starting = not has_passed and boot_time_s() < start_ends_s
+            is_starting = not has_passed and running_time_s() < start_ends_s
+            before_s = paused_s()
             problem = await try_health_check(spec, processes)
+            if problem and paused_s() != before_s:
+                continue  # a suspension has disturbed the check
             failures = failures + 1 if problem and not is_starting else 0
             if not problem:
                 self._report(CheckResult(check_id=check_id, state="passing", has_passed=True))

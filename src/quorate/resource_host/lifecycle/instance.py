@@ -32,7 +32,7 @@ from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.lifecycle.type_end import TypeEnd
 from quorate.resource_host.lifecycle.type_notices import Notice, notices
 from quorate.resource_host.type_code import Allowance, call_type, readable
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import paused_s, running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError, HoldRefused
@@ -72,6 +72,10 @@ class ResourceHost(HostOfContext, Protocol):
 
     def held(self, resource_id: str, *, held: bool) -> None:
         """Note if a program or address of the resource may exist."""
+        ...
+
+    def catch_up(self) -> None:
+        """End the resources that the sentinel has killed during a suspension, before that looks like their failure."""
         ...
 
     def release_locks(self, instance: Instance) -> None:
@@ -127,7 +131,9 @@ class Instance:
         """The assignment under which the resource has just lost its network, and has waited for it already."""
         self._resource_host = resource_host
         self._waiting_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
-        self.resource = phases.HostedResource(_intervals(spec, kind), since_s=boot_time_s(), maintained=spec.maintained)
+        self.resource = phases.HostedResource(
+            _intervals(spec, kind), since_s=running_time_s(), maintained=spec.maintained
+        )
         self._log_lines = Allowance(*LOG_LINES)
         self._context = InstanceContext(self, resource_host, resource_host.facilities(self))
         self._type = kind(self._context)
@@ -166,7 +172,7 @@ class Instance:
             token=self.token,
             state=resource.shown.state,
             detail=resource.shown.detail,
-            since_boot_s=resource.since_s,
+            since_boot_s=resource.since_s + paused_s(),
             checkpoint=resource.checkpoint,
             failure=resource.shown.failure,
             locked=resource.locked,
@@ -210,7 +216,8 @@ class Instance:
 
     def handle_event(self, event: phases.Event) -> None:
         """Pass an event to the state machine of the resource, and carry out the effects."""
-        self.resource, effects = state_machine.step(self.resource, event, boot_time_s())
+        self._resource_host.catch_up()
+        self.resource, effects = state_machine.step(self.resource, event, running_time_s())
         if self.resource.shown.failure is FailureKind.NETWORK_LOSS:
             self._lost_network_token = self.token
         still = self.resource.phase is phases.Phase.OFFLINE
@@ -465,7 +472,7 @@ class Instance:
 
     async def _poll(self, poll: phases.Poll) -> None:
         check = self._type.looks_alive if poll is phases.Poll.LOOKS_ALIVE else self._type.is_alive
-        detail = "the thorough health check failed"
+        detail, before_s = "the thorough health check failed", paused_s()
         async with self._calls.alone(poll.value):
             try:
                 answer: object = await call_type(check)
@@ -478,6 +485,9 @@ class Instance:
                 alive = answer is True
                 if not isinstance(answer, bool):
                     detail = readable(f"{poll.value} returned {answer!r}, and not True or False")
+        if not alive and paused_s() != before_s:  # a suspension has disturbed the check
+            await self._poll(poll)
+            return
         if not alive and poll is not phases.Poll.LOOKS_ALIVE:
             self.log(f"{poll.value} failed: {detail}", level="warning")
         self.handle_event(phases.CheckReturned(poll, alive, detail))
@@ -516,7 +526,7 @@ class Instance:
             self._timer = None
         due_s = state_machine.deadline(self.resource)
         if due_s is not None:
-            self._timer = asyncio.get_running_loop().call_later(max(due_s - boot_time_s(), 0), self._tick)
+            self._timer = asyncio.get_running_loop().call_later(max(due_s - running_time_s(), 0), self._tick)
 
     def _tick(self) -> None:
         self._timer = None

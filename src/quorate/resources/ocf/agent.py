@@ -370,6 +370,7 @@ def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAge
             *_promote_property(metadata.actions, f"{provider}:{name}" not in WITHOUT_PROMOTION),
         ),
         handle_kinds=("process",) if f"{provider}:{name}" in ONLY_PROCESSES else ("process", "unknown"),
+        can_be_suspended=f"{provider}:{name}" in ONLY_PROCESSES,
         separate_monitor=False,
     )
     return type(

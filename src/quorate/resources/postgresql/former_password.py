@@ -14,7 +14,7 @@ from typing import Final
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.tls import password_check
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import running_time_s
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import Context, ResourceProblem
 
@@ -52,8 +52,8 @@ class FormerPassword:
         rows = await self._server.query(statements.WITHOUT_CERTIFICATE) if self.password else []
         self.users = ", ".join(address for (address,) in rows)
         if self.users or self._used_s is None:
-            self._used_s = boot_time_s()
-        elif self.password and boot_time_s() - self._used_s >= UNUSED_S:
+            self._used_s = running_time_s()
+        elif self.password and running_time_s() - self._used_s >= UNUSED_S:
             self._context.log("all replicas have certificates, so replication_password is not accepted any more")
             self._is_over, self.password = True, ""
 

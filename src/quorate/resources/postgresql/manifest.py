@@ -18,6 +18,7 @@ MANIFEST: Final = Manifest(
     display_name="PostgreSQL",
     description="A PostgreSQL 15 database with replicas on the other nodes. No acknowledged change is lost.",
     handle_kinds=("process",),
+    can_be_suspended=True,
     is_replicated=True,
     restarts_after_embedded_failure=False,
     properties=(

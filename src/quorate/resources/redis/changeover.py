@@ -12,7 +12,7 @@ import asyncio
 from typing import Final
 
 from quorate.resources.redis.server import Server
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import running_time_s
 
 QUIET_S: Final = 60.0
 """How long a primary waits for replicas of release 2, since its start or since the last one has left."""
@@ -40,7 +40,7 @@ class Changeover:
 
     def begin_as_primary(self) -> None:
         """Give the replicas of release 2 time to find this primary."""
-        self._needed_s, self.plain_followers = boot_time_s(), 0
+        self._needed_s, self.plain_followers = running_time_s(), 0
 
     async def check_primary(self) -> None:
         """Secure the data if no replica needs the password of the clients any more. Raise NoAnswer."""
@@ -49,8 +49,8 @@ class Changeover:
         replicas = await self._server.send("CLIENT", "LIST", "TYPE", "replica")
         self.plain_followers = replicas.split().count("user=default")
         if self.plain_followers:
-            self._needed_s = boot_time_s()
-        elif boot_time_s() >= self._needed_s + QUIET_S:
+            self._needed_s = running_time_s()
+        elif running_time_s() >= self._needed_s + QUIET_S:
             await self._server.secure()
 
 

@@ -28,6 +28,7 @@ MANIFEST: Final = Manifest(
     display_name="Redis",
     description="A Redis 7 database with replicas on the other nodes. A failover can lose the newest changes.",
     handle_kinds=("process",),
+    can_be_suspended=True,
     watches_itself=True,
     is_replicated=True,
     keeps_acknowledged_changes=False,

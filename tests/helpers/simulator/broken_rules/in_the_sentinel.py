@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
-from quorate.core.authority.lease import Effect, Lease, LeaseMoved
-from quorate.core.authority.messages import Acknowledgement, Peer, Renewal
+from quorate.core.authority.lease import Effect, Lease, LeaseMoved, Phase, Resume
+from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, Renewal
 from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
 from quorate.node.sentinel.loop import LoopState, SentinelLoop
 from quorate.runtime.overriding import override
@@ -137,4 +138,37 @@ class LeaseFromNextProgram(SentinelLoop):
     def resume(self, state: LoopState, now: float) -> None:
         super().resume(state, now)
         self.lease.lease_until = now + self.timings.lease_s
-        self._outputs.append(LeaseMoved(self.lease.order.incarnation, self.lease.lease_until))
+        self._outputs.append(LeaseMoved(self.lease.order.incarnation, self.lease.lease_until, self.lease.ending_s))
+
+
+class ConfirmsWhileSuspended(SentinelLoop):
+    """Broken rule: the heartbeats of a suspended node confirm that its incarnation has ended."""
+
+    @override
+    def _heartbeat(self, serial: int, now: float) -> Heartbeat:
+        made = super()._heartbeat(serial, now)
+        return replace(made, ended=made.sender.incarnation) if self.lease.phase is Phase.SUSPENDED else made
+
+
+class ResumesWithoutRenewal(Lease):
+    """Broken rule: a suspended node resumes as soon as it hears another node."""
+
+    @override
+    def learn_epoch(self, heartbeat: Heartbeat) -> None:
+        super().learn_epoch(heartbeat)
+        self._hears = self.suspension is not None
+
+    @override
+    def tick(self, now: float) -> tuple[Effect, ...]:
+        hears, self._hears = self._hears and self.suspension is not None, False
+        return (*(self._extend(now + self.times.lease_s, now) if hears else ()), *super().tick(now))
+
+    _hears = False
+
+
+class ThawsAtAnyTime(Lease):
+    """Broken rule: nothing kills a sentinel that thaws the groups after the end of the lease."""
+
+    @override
+    def _extend(self, until: float, now: float) -> tuple[Effect, ...]:
+        return tuple(Resume(math.inf) if isinstance(one, Resume) else one for one in super()._extend(until, now))

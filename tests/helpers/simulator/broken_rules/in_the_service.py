@@ -11,10 +11,13 @@ from quorate.core.authority.authority_view import AuthorityView, Known
 from quorate.core.authority.cluster_formation import Formation
 from quorate.core.authority.connectivity import Remedy, Resign
 from quorate.core.authority.coordinator_handover import Handover
-from quorate.core.authority.failure_detection import Suspicions
+from quorate.core.authority.failure_detection import Suspicion, Suspicions
+from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.membership import Membership, Step
 from quorate.core.authority.messages import Peer, Renewal, Report
+from quorate.core.authority.patience import Patience
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome, Request, StepContext
+from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.base import replace as changed
@@ -221,3 +224,42 @@ class VotesWithOldDisk(MemberDisk):
     @override
     def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
         self.runs = True
+
+
+# -------------------------------------------------------------------- silences and changes of the lease
+
+
+class WaitsForNobody(Patience):
+    """Broken rule: a node that has a majority again suspects the nodes whose links have not returned yet."""
+
+    @override
+    def _follow_own_lapse(self, context: StepContext) -> None:
+        pass
+
+
+class LengthensFirst(LeaseChange):
+    """Broken rule: a node uses a longer lease at once, and records it only as it would record a shorter one."""
+
+    @override
+    def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
+        self.in_use = times
+
+
+class ShortensAtOnce(LeaseChange):
+    """Broken rule: a node records a shorter lease as soon as its sentinel asks for shorter ones."""
+
+    @override
+    def _shorten(self, context: StepContext, expired_at: float) -> None:
+        super()._shorten(context, context.now)
+
+
+class WaitsForOwnLease(Suspicions):
+    """Broken rule: a node waits for as long as its own lease is, whatever the record of the silent node says."""
+
+    @override
+    def _advance(
+        self, suspicion: Suspicion, known: Known[MemberRecord], context: StepContext, *, takeover: bool
+    ) -> None:
+        super()._advance(
+            suspicion, Known(replace(known.record, lease_ms=0), known.revision), context, takeover=takeover
+        )

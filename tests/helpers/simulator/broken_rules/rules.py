@@ -9,7 +9,9 @@ from quorate.core.authority.cluster_formation import Formation
 from quorate.core.authority.coordinator_handover import Handover
 from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.lease import Lease
+from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.membership import Membership
+from quorate.core.authority.patience import Patience
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.base import LocalValue
 from quorate.node.sentinel.loop import SentinelLoop
@@ -34,6 +36,8 @@ class Parts(LocalValue):
     admissions: type[Admissions] = Admissions
     formation: type[Formation] = Formation
     handover: type[Handover] = Handover
+    patience: type[Patience] = Patience
+    lease_change: type[LeaseChange] = LeaseChange
     disk: type[MemberDisk] = MemberDisk
 
 
@@ -146,6 +150,34 @@ class BrokenRule(Enum):
     UNGUARDED = (
         "14: the writes of a coordinator are guarded by nothing, not even by its epoch",
         Parts(service=service.WritesUnguarded),
+    )
+    CONFIRM_WHILE_SUSPENDED = (
+        "15: a suspended node confirms that everything has ended",
+        Parts(sentinel=sentinel.ConfirmsWhileSuspended),
+    )
+    RESUME_WITHOUT_RENEWAL = (
+        "15: a suspended node resumes as soon as it hears another node",
+        Parts(lease=sentinel.ResumesWithoutRenewal),
+    )
+    LATE_THAW = (
+        "15: a sentinel that was stopped thaws the groups however late it is",
+        Parts(lease=sentinel.ThawsAtAnyTime),
+    )
+    NO_PAUSE = (
+        "16: after a silence of all networks, the first nodes do not wait for the others",
+        Parts(patience=service.WaitsForNobody),
+    )
+    LONGER_BEFORE_RECORD = (
+        "17: a node uses a longer lease before its record has it",
+        Parts(lease_change=service.LengthensFirst),
+    )
+    SHORTER_RECORD_AT_ONCE = (
+        "17: a node records a shorter lease before the longer one has expired",
+        Parts(lease_change=service.ShortensAtOnce),
+    )
+    WAIT_FOR_OWN_LEASE = (
+        "17: a node waits for the wanted lease, and not for the one in the record of the silent node",
+        Parts(suspicions=service.WaitsForOwnLease),
     )
 
     def __init__(self, description: str, parts: Parts) -> None:

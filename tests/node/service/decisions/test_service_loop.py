@@ -241,7 +241,7 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
         sentinel.follow(output, 1.0)
     assert sentinel.order == former
     assert sentinel.acknowledged(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
-        LeaseMoved("2.a", 0.9 + FAST.lease_s),
+        LeaseMoved("2.a", 0.9 + FAST.lease_s, FAST.ending_s),
     )
 
 

@@ -27,6 +27,7 @@ from quorate.core.membership.quarantine import failure_count_transaction
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
+from quorate.core.suspend_limits import OwnLimits
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
@@ -70,6 +71,7 @@ class ServiceDecisions:
         self._resets = WatchdogClocks()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
+        self._own_limits = OwnLimits(node, self.view)
         self.sentinel_report: Report | None = None
         self.paths: tuple[PathState, ...] = ()
         """Every path to every other node, as the sentinel last reported."""
@@ -94,6 +96,10 @@ class ServiceDecisions:
         """Record a report of the sentinel."""
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
+            self.view.touched_all = True
+        former = self.sentinel_report
+        if former is not None and report.suspended is None and former.suspended is not None:
+            self._replicas.resumed(report.now, former.suspended)
             self.view.touched_all = True
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation is older than this service, so *stopping* was meant for it
@@ -292,6 +298,7 @@ class ServiceDecisions:
             self._record_resets(now, busy)
             again = self._assign(touched, busy)
         if self.hosts_ready:
+            self._outputs += self._own_limits.changes(touched, self.membership.incarnation)
             self._run(touched, now, report, busy)
         self.view.touched |= again
         deadlines = [due for due in self._group_owner.due.values() if due > now]
@@ -330,6 +337,7 @@ class ServiceDecisions:
             and not (self._outputs or self._requests or self._group_owner.has_facts or view.touched or view.touched_all)
             and not (report.silent or authority.joins or self.membership.leaving or self.membership.gives_up)
             and not self._group_owner.all_offline_requested
+            and not any(one.suspended and not one.silent for one in report.heard)
             and authority.members.keys() >= authority.listed.keys()
             and all(one.record.state == "up" and one.record.suspicion is None for one in authority.members.values())
         )
@@ -391,6 +399,8 @@ class ServiceDecisions:
             self._outputs += self._group_owner.prepare(group)
             if not lease_valid and replicated_resource(self.view, group) is not None:
                 self._group_owner.lease_missed = True  # its replica must be checked again, also if it only stands by
+            if replicated_resource(self.view, group) is not None and (until := self._replicas.patient_until(now)):
+                self._group_owner.due[group] = min(until, self._group_owner.due.get(group, until))
             for wanted in self._replicas.step(group, now, incarnation, busy) if up and lease_valid else ():
                 if isinstance(wanted, ReplicaOrder):
                     self._outputs.append(wanted)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.messages import Order, Renewal
+from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import Note, Request
 from quorate.core.group_run import Command
 from quorate.core.replication.durability import UseSetting
@@ -63,7 +63,19 @@ class Decided(LocalValue):
     assignment: Assignment
 
 
-Output = Order | Renewal | StoreRequest | HostCommand | ReplicaOrder | Prepare | NeedHost | Settled | Note | Decided
+Output = (
+    Order
+    | Renewal
+    | SuspendLimits
+    | StoreRequest
+    | HostCommand
+    | ReplicaOrder
+    | Prepare
+    | NeedHost
+    | Settled
+    | Note
+    | Decided
+)
 
 
 def host_of(spec: ResourceSpec) -> str:

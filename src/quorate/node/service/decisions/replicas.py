@@ -6,7 +6,7 @@ is a possible owner.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from quorate.core.authority import purposes
@@ -38,6 +38,8 @@ from quorate.node.service.decisions.outputs import ReplicaOrder
 
 REPORT_INTERVAL_S: Final = 5.0
 """Seconds between two reports of a position while nobody waits for it. Only the check for old disks needs them."""
+RECONNECT_S: Final = 10.0
+"""Seconds after a suspension in which a primary gives up no replica. The connections have timed out meanwhile."""
 
 
 class Replicas:
@@ -57,6 +59,20 @@ class Replicas:
         reports are written to the database."""
         self._given_up: set[str] = set()
         """Resources whose copy on this node may be deleted, because the database has answered that it is incomplete."""
+        self._patient_until = 0.0
+        """Until when the primaries wait for replicas that have not connected again, in seconds since boot."""
+
+    def resumed(self, now: float, frozen: Collection[str]) -> None:
+        """Note that this node has resumed the `frozen` groups. The replicas of all other groups have ended."""
+        self._patient_until = now + RECONNECT_S
+        for resource in list(self._steps):
+            known = self._view.resources.get(resource)
+            if known is not None and known.record.group not in frozen:
+                del self._steps[resource]
+
+    def patient_until(self, now: float) -> float | None:
+        """Return when the replicas must be checked again after a suspension; None if that time has passed."""
+        return self._patient_until if now < self._patient_until else None
 
     def reported(self, resource: str, state: ReplicaState) -> None:
         """Record what a host reports about its replica."""
@@ -110,7 +126,7 @@ class Replicas:
                     yield ReplicaOrder(spec, Open())
                 continue
             written = purposes.ReportReplica(spec.id) in busy
-            for wanted in self._wanted(spec, assignment.record, state, incarnation):
+            for wanted in self._wanted(spec, assignment.record, state, incarnation, now):
                 match wanted:
                     case ReplicationRecord() if not written:
                         written = True
@@ -135,7 +151,7 @@ class Replicas:
                 yield request
 
     def _wanted(
-        self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str
+        self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str, now: float
     ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild | Create | UseSetting]:
         """Yield the next step of a replica, or the record that must be written first."""
         known = self._view.replication.get(spec.id)
@@ -153,6 +169,9 @@ class Replicas:
                 yield self._first_record(state)
         elif leads and known is not None and state.in_force is not None:
             followers, ordered = self._followers(spec, known.record, state), self._unconfirmed(spec.id, state)
+            missing = set(state.in_force.setting.members) - followers.keys()
+            if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
+                return
             match next_step(known.record, self._node, state.in_force, followers, ordered):
                 case WriteRecord(record=record):
                     yield record

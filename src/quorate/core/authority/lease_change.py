@@ -1,0 +1,80 @@
+"""Change the length of this node's lease while it runs resources (design §4 rule 17).
+
+Other nodes wait for the times in this node's member record. So the record must always have the longest times on which
+this node may rely: it grows before the lease does, and shrinks after the last long lease has expired.
+"""
+
+from __future__ import annotations
+
+from quorate.core.authority import purposes
+from quorate.core.authority.messages import Order
+from quorate.core.authority.step_context import (
+    Answered,
+    CommitRequest,
+    Outcome,
+    Request,
+    StepContext,
+    put_member,
+    times_of,
+    with_times,
+)
+from quorate.core.authority.timings import LeaseTimes
+from quorate.model import keys
+from quorate.model.base import decode
+from quorate.model.membership import MemberRecord
+from quorate.model.records import Committed, Put, Unchanged
+
+
+class LeaseChange:
+    """Brings the lease times of one incarnation to the wanted ones, step by step."""
+
+    def __init__(self, in_use: LeaseTimes) -> None:
+        self.in_use = in_use
+        """The times with which the sentinel must renew the lease from now on."""
+        self._followed_at: float | None = None
+        """When this service first knew that the sentinel uses these times."""
+
+    def step(self, context: StepContext, wanted: LeaseTimes, last_order: Order) -> None:
+        """Take the next step towards the `wanted` times. This node must be recorded as up."""
+        me = context.view.members[context.node]
+        recorded = times_of(me.record, self.in_use)
+        if self.in_use.covers(wanted):
+            self.in_use = wanted
+        if last_order.lease_times != self.in_use:
+            self._followed_at = None
+        elif self._followed_at is None and context.sentinel_follows(last_order.serial):
+            self._followed_at = context.now
+        if me.record.suspicion is not None:
+            return
+        if self.in_use != wanted:
+            self._lengthen(context, recorded.longest(wanted))
+        elif recorded != wanted and self._followed_at is not None:
+            self._shorten(context, self._followed_at + recorded.declaration_wait_s)
+
+    def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
+        """Record longer times. The record may have them already, but a write of shorter ones may still be executed."""
+        if self._record(context, times):
+            context.note(17, "record a longer lease", context.node)
+
+    def _shorten(self, context: StepContext, expired_at: float) -> None:
+        """Record the times in use as soon as all longer leases have expired."""
+        if context.now < expired_at:
+            context.due(expired_at)
+        elif self._record(context, self.in_use):
+            context.note(17, "record a shorter lease", context.node)
+
+    @staticmethod
+    def _record(context: StepContext, times: LeaseTimes) -> bool:
+        me = context.view.members[context.node]
+        guards = (Unchanged(keys.member(context.node), me.revision),)
+        return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_times(me.record, times)),))
+
+    def answered(self, request: Request, outcome: Outcome, incarnation: str) -> None:
+        """Use the times that the database has confirmed. No earlier write of this node can be executed any more."""
+        match request, outcome:
+            case CommitRequest(writes=(Put(value=value),)), Answered(result=Committed(succeeded=True)):
+                written = decode(value, MemberRecord)
+                if written.incarnation == incarnation:
+                    self.in_use = times_of(written, self.in_use)
+            case _:
+                pass

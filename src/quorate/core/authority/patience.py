@@ -1,0 +1,100 @@
+"""Wait for nodes whose links return late after a silence of all networks (design §4 rule 16).
+
+When a switch has restarted, its ports return one after the other. The first nodes with a majority would take over the
+groups of the last ones, which are only suspended and would go on a moment later.
+
+No proof depends on this module: it only delays suspicions.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
+
+LONGEST_PAUSE_S: Final = 10.0
+"""The longest time for which a node waits for another one after a silence, in seconds."""
+SUSPENDED_SUSPICIONS: Final = 2
+"""A node that is heard but stays suspended counts as silent after this number of suspicion times.
+
+A coordinator that works renews the lease of such a node with its first acknowledgement.
+"""
+
+
+class Patience:
+    """Decides which peers count as silent, for one node."""
+
+    def __init__(self) -> None:
+        self.awaited: frozenset[int] = frozenset()
+        """The silent nodes that this node must not suspect or fence yet."""
+        self._lapsed_at = 0.0
+        """When the last lease of this node expired."""
+        self._back_at: float | None = None
+        """When this node had a lease or the database again; None if it still has neither."""
+        self._missed: dict[int, str] = {}
+        """The nodes that were silent since the lease expired, each with the id of its boot."""
+        self._paused = False
+        self._until: dict[Peer, float] = {}
+        """When the pause for each peer ends. The entry stays until the peer works again, so it gets only one pause."""
+        self._suspended_since: dict[Peer, float] = {}
+
+    def silent(self, context: StepContext) -> frozenset[Peer]:
+        """Return the watched peers that count as silent now. Call this function in every step."""
+        report, now = context.report, context.now
+        self._follow_own_lapse(context)
+        suspended = [one.peer for one in report.heard if one.suspended and not one.silent]
+        self._suspended_since = {peer: self._suspended_since.get(peer, now) for peer in suspended}
+        stuck = frozenset(
+            peer
+            for peer, since in self._suspended_since.items()
+            if now < report.lease_until and now - since >= SUSPENDED_SUSPICIONS * context.suspicion_s(peer.node)
+        )
+        self._until = {peer: until for peer, until in self._until.items() if self._is_missing(peer, context)}
+        self.awaited = frozenset(peer.node for peer, until in self._until.items() if now < until)
+        for until in self._until.values():
+            if now < until:
+                context.due(until)
+        return frozenset(peer for peer in (*report.silent, *stuck) if peer.node not in self.awaited)
+
+    def _follow_own_lapse(self, context: StepContext) -> None:
+        """Begin the pause if this node has got its majority back because other nodes are heard again.
+
+        If a witness or the quorum storage has replaced a silent node, nobody is heard again, and nobody waits.
+        """
+        report, now = context.report, context.now
+        if report.lapsed_at != self._lapsed_at:
+            self._lapsed_at, self._back_at, self._missed, self._paused = report.lapsed_at, None, {}, False
+        if not self._lapsed_at or self._paused:
+            return
+        newest = _newest(report.heard)
+        if self._back_at is None:
+            self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent}
+            asked = context.view.joins.get(context.node)
+            if now >= report.lease_until and (asked is None or asked.record.incarnation != context.incarnation):
+                return
+            self._back_at = now
+        # The database can answer a moment before the first heartbeat arrives.
+        if now - self._back_at > context.timings.suspicion_s:
+            return
+        if any(not one.silent and self._missed.get(one.peer.node) == one.boot_id for one in newest):
+            self._paused = True
+            until = self._back_at + min(self._back_at - self._lapsed_at, LONGEST_PAUSE_S)
+            for node, known in context.view.up().items():
+                if node != context.node:
+                    self._until.setdefault(peer_of(known.record), until)
+            context.note(16, "wait for the other nodes", context.node)
+
+    @staticmethod
+    def _is_missing(peer: Peer, context: StepContext) -> bool:
+        """Return True if a peer is recorded as up, has not resumed, and nothing shows that it has ended."""
+        known = context.view.members.get(peer.node)
+        if known is None or known.record.state != "up" or peer_of(known.record) != peer:
+            return False
+        heard = (one for one in context.report.heard if one.peer.node == peer.node and not one.silent)
+        return attestation_of(known.record) is None and all(one.peer == peer and one.suspended for one in heard)
+
+
+def _newest(heard: tuple[Heard, ...]) -> list[Heard]:
+    """Return what is known of the incarnation of each node that was heard last."""
+    return list({one.peer.node: one for one in sorted(heard, key=lambda one: one.at)}.values())

@@ -1,0 +1,59 @@
+"""Decide which groups may be suspended while their node has no lease, and for how long (design §4 rule 15)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from quorate.core.authority.messages import GroupLimit, SuspendLimits
+from quorate.core.cluster_view import ClusterView
+from quorate.core.fencing.required_proof import required_level
+from quorate.core.placement.replicas import has_replica
+
+
+def obstacle(view: ClusterView, group: str) -> str:
+    """Return why a group ends with the lease of its node; empty if it can be suspended."""
+    if not view.groups[group].record.suspend_limit_s:
+        return "suspend_limit_s is 0"
+    if (level := required_level(view, group)) != "lease":
+        return f"it requires the proof {level}"
+    refusing = (spec for spec in view.resources_of.get(group, {}).values() if not spec.can_be_suspended)
+    return next((f"the type of resource {spec.name} does not allow it" for spec in refusing), "")
+
+
+class OwnLimits:
+    """Keeps the limits of the groups that may run on one node: those that it owns, and those with a replica there."""
+
+    def __init__(self, node: int, view: ClusterView) -> None:
+        self._node, self._view = node, view
+        self._limits: dict[str, GroupLimit] = {}
+        self._incarnation: str | None = None
+
+    def changes(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
+        """Return the message for the sentinel if a change of the `touched` groups needs one."""
+        is_news, self._incarnation = incarnation != self._incarnation, incarnation
+        for group in {*self._view.groups, *self._limits} if is_news else touched:
+            limit = self._limit_of(group, incarnation)
+            if limit != self._limits.pop(group, None):
+                is_news = True
+            if limit is not None:
+                self._limits[group] = limit
+        is_news = self._forget_deleted() or is_news
+        return (SuspendLimits(tuple(sorted(self._limits.values()))),) if is_news else ()
+
+    def _forget_deleted(self) -> bool:
+        deleted = self._limits.keys() - self._view.groups.keys()
+        for group in deleted:
+            del self._limits[group]
+        return bool(deleted)
+
+    def _limit_of(self, group: str, incarnation: str) -> GroupLimit | None:
+        view = self._view
+        known, assigned, members = view.groups.get(group), view.assignments.get(group), view.resources_of.get(group)
+        if known is None or assigned is None or not members:
+            return None
+        is_owner = (assigned.record.owner, assigned.record.incarnation) == (self._node, incarnation)
+        if not is_owner and not any(
+            one.is_replicated and has_replica(view, one, self._node) for one in members.values()
+        ):
+            return None
+        return GroupLimit(group, 0.0 if obstacle(view, group) else known.record.suspend_limit_s, tuple(sorted(members)))

@@ -1,0 +1,249 @@
+"""Freeze the groups that allow it while this node has no lease, and thaw them later (design §4 rule 15).
+
+One control group has all resource hosts, their process helpers and their programs. The sentinel freezes it as a whole.
+So no code of a resource type runs without a lease, and a program that is just starting is frozen, too. Then the
+sentinel removes all service addresses, freezes the systemd units, and ends everything of the groups that are not
+spared.
+
+A resource host that runs without a lease always ends its resources. So whoever thaws this control group too early only
+lets the hosts kill their programs.
+
+The sentinel loads this module, so this module uses only Python's standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import os
+import select
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
+from quorate.adapters.process import kernel
+from quorate.adapters.process.proc import children_of, state_of
+from quorate.core.authority.messages import GroupLimit
+from quorate.files import control_groups
+from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
+from quorate.node.hardening import log
+from quorate.node.sentinel.holdings import Holdings, close_handle, end_holding, in_ending_order
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.holdings import (
+    AddressHolding,
+    ControlGroupHolding,
+    Holding,
+    OtherHolding,
+    ProcessHolding,
+    UnitHolding,
+)
+from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
+
+FREEZES: Final = "the lease expired; frozen groups"
+"""The first words of the log line about a suspension."""
+CHECK_S: Final = 0.01
+"""Seconds between two checks that everything is frozen or has ended."""
+SEARCH_S: Final = 1.0
+"""Seconds between two searches for processes that have left the frozen control group."""
+
+_PROGRAMS: Final = (ProcessHolding, ControlGroupHolding, UnitHolding)
+
+
+class CannotSuspend(OSError):
+    """Something is neither frozen nor ended, so the whole incarnation must end. The text says what."""
+
+
+class Freezer:
+    """Carries out the effects of a suspension. `group` is the control group of the resource hosts and their programs.
+
+    All methods raise OSError if something may still run. The caller must then end the incarnation.
+    """
+
+    def __init__(
+        self, group: Path, holdings: Holdings, page: LeaseWriter, on_settled: Callable[[frozenset[str]], None]
+    ) -> None:
+        self._group = group
+        self._holdings = holdings
+        self._page = page
+        self._on_settled = on_settled
+        self._resources_of: dict[str, tuple[str, ...]] = {}
+        self._frozen_at: float | None = None
+        self._spared: dict[str, tuple[str, ...]] = {}
+        """The resources of each group that stays frozen."""
+        self._ending: dict[Holding, int] = {}
+        """What is being ended, each with the handle that shows when to try again."""
+        self._removed: set[AddressHolding] = set()
+        self._frozen_units: set[UnitHolding] = set()
+        self._forbidden: set[UnitHolding] = set()
+        self._is_settled = False
+        self._check_at = self._search_at = 0.0
+
+    def learn(self, groups: Iterable[GroupLimit]) -> None:
+        """Take the resources of each group that may run on this node."""
+        self._resources_of = {one.group: one.resources for one in groups}
+
+    @property
+    def is_frozen(self) -> bool:
+        """True from the beginning of a suspension until its end."""
+        return self._frozen_at is not None
+
+    def deadline(self) -> float | None:
+        """Return when `check` must be called next."""
+        return self._check_at if self.is_frozen else None
+
+    # ---------------------------------------------------------------- freezing
+
+    def suspend(self, groups: frozenset[str], by: float, *, addresses_are_blocked: bool) -> None:
+        """Freeze these groups, and begin to end everything else. The kernel kills the sentinel if it is late."""
+        if others := [held.resource for held in self._holdings.held if isinstance(held, OtherHolding)]:
+            raise CannotSuspend(f"only the type of resource {others[0]} can undo what it has changed")
+        self._spared = {group: self._resources_of.get(group, ()) for group in groups}
+        with kernel.killed_at(by):
+            self._frozen_at = boot_time_s()
+            control_groups.freeze(self._group, frozen=True)
+            self._stop_programs()
+            if not addresses_are_blocked:
+                self._remove_addresses()
+        self._remove_addresses()
+        self._end_others(self._holdings.held)
+        self._is_settled, self._check_at = False, 0.0
+        log(f"{FREEZES}: {len(self._spared)}; all other groups are ended")
+
+    def keep_only(self, groups: frozenset[str]) -> None:
+        """Begin to kill all frozen groups but these."""
+        log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._spared.keys() - groups)}")
+        self._spared = {group: resources for group, resources in self._spared.items() if group in groups}
+        self._end_others(self._holdings.held)
+        self._is_settled = False
+
+    def check(self, now: float) -> None:
+        """Report when everything is frozen or has ended. From then on, make sure that it stays so."""
+        if not self.is_frozen or now < self._check_at:
+            return
+        self._check_at = now + CHECK_S
+        folders = [self._group, *map(_folder_of, self._frozen_units)]
+        if thawed := next(filter(control_groups.is_thawed, folders), None):
+            raise CannotSuspend(f"somebody has thawed {thawed}")
+        if self._is_settled:
+            if now >= self._search_at:
+                self._search_at = now + SEARCH_S
+                self._require_nothing_outside(set(control_groups.processes_in(self._group)))
+            return
+        self._end_others([held for held, handle in list(self._ending.items()) if self._is_due(held, handle)])
+        if self._ending or not all(map(control_groups.is_frozen, folders)):
+            return
+        self._stop_programs()  # a resource host can have acted until it stood still
+        self._remove_addresses()
+        self._end_others(self._holdings.held)
+        if not self._ending and all(control_groups.is_frozen(_folder_of(held)) for held in self._frozen_units):
+            self._is_settled, self._search_at = True, now + SEARCH_S
+            self._on_settled(frozenset(self._spared))
+
+    def _stop_programs(self) -> None:
+        """Freeze the units of the spared groups, and kill the programs of all others."""
+        inside = set(control_groups.processes_in(self._group))
+        self._require_nothing_outside(inside)
+        refusing = {self._holdings.resources.get(held) for held in self._of_spared() if not self._freeze(held, inside)}
+        self._spared = {group: own for group, own in self._spared.items() if refusing.isdisjoint(own)}
+        self._end_others([held for held in self._holdings.held if isinstance(held, _PROGRAMS)])
+
+    def _freeze(self, held: Holding, inside: set[int]) -> bool:
+        """Freeze a holding that is outside of the frozen control group. Return False if it must end instead."""
+        match held:
+            case AddressHolding():
+                return True
+            case ProcessHolding(pid=pid):
+                return pid in inside or not self._runs_outside(pid)
+            case ControlGroupHolding(folder=folder):
+                return Path(folder).is_relative_to(self._group)
+            case UnitHolding(unit=unit, may_freeze=True):
+                if permission_path(unit).exists():
+                    self._forbidden.add(held)
+                    forbid_start(unit)
+                self._frozen_units.add(held)
+                return control_groups.freeze(_folder_of(held), frozen=True)
+            case _:
+                return False
+
+    def _require_nothing_outside(self, inside: set[int]) -> None:
+        """Raise CannotSuspend if a frozen process has a child in another control group, for example after `su`."""
+        if left := next(filter(self._runs_outside, children_of(inside)), None):
+            raise CannotSuspend(f"process {left} has left the control group of its resource")
+
+    def _runs_outside(self, pid: int) -> bool:
+        folder = control_groups.folder_of_process(pid)
+        return folder is not None and not folder.is_relative_to(self._group) and state_of(pid) not in {"", "Z", "X"}
+
+    def _remove_addresses(self) -> None:
+        if addresses := [held for held in self._holdings.held if isinstance(held, AddressHolding)]:
+            with contextlib.closing(RouteSocket()) as route:
+                self._removed.update(held for held in addresses if route.delete_address(_on_interface(held)))
+
+    def _of_spared(self) -> list[Holding]:
+        spared = {resource for resources in self._spared.values() for resource in resources}
+        return [held for held in self._holdings.held if self._holdings.resources.get(held) in spared]
+
+    def _end_others(self, holdings: Iterable[Holding]) -> None:
+        """Begin to end those of these holdings that are not spared."""
+        spared = set(self._of_spared())
+        for held in in_ending_order(holdings):
+            if held not in spared and held not in self._ending and not isinstance(held, AddressHolding):
+                handle = end_holding(held)
+                if handle >= 0:
+                    self._ending[held] = handle
+
+    def _is_due(self, held: Holding, handle: int) -> bool:
+        poll = select.poll()
+        poll.register(handle, select.POLLIN)
+        if not poll.poll(0):
+            return False
+        close_handle(self._ending.pop(held))
+        return True
+
+    # ---------------------------------------------------------------- the end of a suspension
+
+    def resume(self, by: float) -> None:
+        """Add the addresses, and thaw the spared groups. The kernel kills the sentinel if it is late.
+
+        The resource hosts are thawed before the units, because they end the units if the sentinel hangs.
+        """
+        assert self._frozen_at is not None
+        spared = self._of_spared()
+        with kernel.killed_at(by):
+            lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
+            with contextlib.closing(RouteSocket()) as route:
+                for held in spared:
+                    if isinstance(held, AddressHolding) and held in self._removed:
+                        with contextlib.suppress(OSError):  # the resource host waits for the interface
+                            route.add_address(_on_interface(held), lifetime_s)
+            for unit in self._forbidden.intersection(spared):
+                allow_start(unit.unit, unit.control_group)
+            frozen_s = boot_time_s() - self._frozen_at
+            self._page.note_suspension(frozen_s, (own for group in self._spared.values() for own in group))
+            control_groups.freeze(self._group, frozen=False)
+            for unit in self._frozen_units:
+                control_groups.freeze(_folder_of(unit), frozen=False)
+        log(f"the lease is back after {frozen_s:.1f} s; groups that go on: {len(self._spared)}")
+        self._forget()
+
+    def kill_all(self) -> None:
+        """Kill everything in the control group if it is frozen. The caller ends the holdings."""
+        if not control_groups.is_thawed(self._group) or self.is_frozen:
+            control_groups.kill_processes_in(self._group)
+            control_groups.freeze(self._group, frozen=False)  # a killed process runs no code of its own any more
+        self._forget()
+
+    def _forget(self) -> None:
+        for handle in self._ending.values():
+            os.close(handle)
+        self._frozen_at, self._spared, self._ending = None, {}, {}
+        self._removed, self._frozen_units, self._forbidden = set(), set(), set()
+
+
+def _folder_of(unit: UnitHolding) -> Path:
+    return control_groups.control_group_folder(unit.control_group)
+
+
+def _on_interface(held: AddressHolding) -> InterfaceAddress:
+    return InterfaceAddress(held.interface_index, held.address, held.prefix_length)

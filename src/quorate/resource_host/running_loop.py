@@ -1,0 +1,17 @@
+"""The event loop of a resource host. Its clock stands still while the sentinel has frozen the host."""
+
+from __future__ import annotations
+
+import asyncio
+
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.overriding import override
+
+
+class RunningLoop(asyncio.SelectorEventLoop):
+    """An event loop whose timers and time limits do not count a suspension, also those of resource types."""
+
+    @override
+    def time(self) -> float:
+        """Return the time of the loop, in seconds."""
+        return running_time_s(super().time)
