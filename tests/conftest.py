@@ -71,6 +71,7 @@ TOGETHER = (
     ),
     (
         "test_real_cluster",
+        "test_silent_networks",
         "test_replicated_database",
         "test_drills_on_nodes",
         "test_upgrades_in_place",

@@ -9,7 +9,7 @@ import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
 from quorate.lab.plan import LabError
-from quorate.lab.scenario import GROUP, group_processes
+from quorate.lab.scenario import GROUP
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -151,7 +151,7 @@ def test_owner_that_cannot_send_or_receive_loses_its_group_and_other_nodes_stay_
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
         cluster.until_cluster_had_its_chance(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker]
-        assert group_processes(cluster.lab, cluster.lab.machine(PREFERRED_NODE)) == []
+        assert not cluster.is_active_on(PREFERRED_NODE)
         views = [cluster.states(node) for node in cluster.others(PREFERRED_NODE)]
         assert {view.pop(PREFERRED_NODE) for view in views} <= {
             "down",

@@ -7,7 +7,7 @@ that vote and the group on its preferred node. It fails if two nodes ever run th
 from __future__ import annotations
 
 import pytest
-from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
+from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.lab import failover_phases
 from quorate.lab.scenario import GROUP, group_processes
@@ -182,9 +182,15 @@ def test_isolated_owner_stops_its_group_before_another_node_starts_it(cluster: C
     with under_watch(cluster):
         began_s = cluster.lab.cut(PREFERRED_NODE, "others")
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
-        assert group_processes(cluster.lab, cluster.lab.machine(PREFERRED_NODE)) == []
+        assert not cluster.is_active_on(PREFERRED_NODE)
         assert cluster.owners_since(began_s) == [taker]
+        frozen = set(group_processes(cluster.lab, cluster.lab.machine(PREFERRED_NODE)))
+        assert frozen, "the node cannot know that its group runs elsewhere"
         cluster.lab.heal()
+        until(
+            "they are killed",
+            lambda: frozen.isdisjoint(cluster.lab.backend.processes(cluster.lab.machine(PREFERRED_NODE))),
+        )
         cluster.until_state(PREFERRED_NODE, "up", taker)
 
 
@@ -199,7 +205,7 @@ def test_owner_that_only_clients_can_reach_stops_its_group_before_failover(clust
         cluster.until_answering(owner)
         cluster.lab.cut(owner, "others", networks=["a", "b"])
         taker = cluster.until_answering(*cluster.others(owner))
-        assert group_processes(cluster.lab, cluster.lab.machine(owner)) == []
+        assert not cluster.is_active_on(owner)
         assert cluster.states(taker)[owner] == "down"
 
 

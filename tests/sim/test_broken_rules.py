@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 from simulator.broken_rules.rules import BrokenRule
-from simulator.random_cluster import draw
+from simulator.random_cluster import draw, draw_with_silences
 from simulator.run import run
 from simulator.stories.stories import STORIES, Story
 
@@ -31,14 +31,25 @@ CAUGHT_BY = {
 """Seeds that showed the broken rule before. They run first. If they do not show it any more, all seeds run, which takes
 a minute: then enter here the seeds that `pytest -rP` prints."""
 
+FROM_SILENCES = {
+    BrokenRule.CONFIRM_WHILE_SUSPENDED: 17,
+    BrokenRule.RESUME_WITHOUT_RENEWAL: 5,
+    BrokenRule.LATE_THAW: 17,
+    BrokenRule.NO_PAUSE: 9,
+    BrokenRule.LONGER_BEFORE_RECORD: 1,
+    BrokenRule.SHORTER_RECORD_AT_ONCE: 1,
+    BrokenRule.WAIT_FOR_OWN_LEASE: 1,
+}
+"""The same for the rules that random silences and random changes of the lease show."""
+
 FROM_STORIES = tuple((story, rule) for story in STORIES for rule in story.catches)
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("rule", FROM_SEEDS, ids=lambda rule: rule.name)
+@pytest.mark.parametrize("rule", [*FROM_SEEDS, *FROM_SILENCES], ids=lambda rule: rule.name)
 def test_checkers_notice_a_broken_rule_with_random_seeds(rule: BrokenRule) -> None:
-    for seed in (CAUGHT_BY[rule], *range(SEEDS)):
-        problem = run(draw(seed, broken_rule=rule)).problem
+    for seed in ((CAUGHT_BY | FROM_SILENCES)[rule], *range(SEEDS)):
+        problem = run((draw if rule in FROM_SEEDS else draw_with_silences)(seed, broken_rule=rule)).problem
         if problem:
             print(f"{rule.description}: caught by seed {seed}: {problem}")
             return
@@ -53,6 +64,6 @@ def test_checkers_notice_a_broken_rule_in_its_story(story: Story, rule: BrokenRu
 
 
 def test_every_rule_can_be_broken_and_every_broken_rule_has_a_test() -> None:
-    caught = {*FROM_SEEDS, *(rule for _, rule in FROM_STORIES)}
+    caught = {*FROM_SEEDS, *FROM_SILENCES, *(rule for _, rule in FROM_STORIES)}
     assert caught == set(BrokenRule)
-    assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 15))
+    assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 18))

@@ -7,7 +7,7 @@ import sys
 from collections import Counter
 
 import pytest
-from simulator.random_cluster import draw
+from simulator.random_cluster import draw, draw_with_silences
 from simulator.run import replay_command, run
 
 from quorate.model.base import replace
@@ -23,6 +23,22 @@ def test_every_guarantee_holds_in_clusters_with_random_failures() -> None:
         counts += result.counts
     rules = {rule for rule, _ in counts}
     assert rules >= {1, 2, 3, 4, 5, 8, 10, 11, 13}, f"these seeds exercised only the rules {sorted(rules)}"
+
+
+@pytest.mark.parametrize(
+    ("seed", "branches"),
+    [
+        (9, {(15, "resource goes on"), (16, "wait for the other nodes")}),
+        (1, {(17, "record a longer lease"), (17, "record a shorter lease")}),
+        (17, {(15, "late thaw"), (15, "kill without thawing")}),
+    ],
+)
+def test_every_guarantee_holds_during_silences_and_changes_of_the_lease(
+    seed: int, branches: set[tuple[int, str]]
+) -> None:
+    result = run(draw_with_silences(seed))
+    assert not result.problem
+    assert result.counts.keys() >= branches
 
 
 def test_same_seed_gives_the_same_run() -> None:

@@ -22,6 +22,7 @@ from quorate.model.drills import Drill
 from quorate.model.fault_domains import FaultDomainTree
 from quorate.model.fencing import FenceDevice, FenceHistory
 from quorate.model.incident import Incident
+from quorate.model.lapses import LapsesFact
 from quorate.model.membership import FormingRecord, NodeFailures, WatchdogFact
 from quorate.model.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
 from quorate.model.planned_moves import PlannedMoves
@@ -61,6 +62,7 @@ class ClusterView:
         self.software: dict[int, Known[Software]] = {}
         self.node_failures: dict[int, Known[NodeFailures]] = {}
         self.watchdogs: dict[int, Known[WatchdogFact]] = {}
+        self.lapses: dict[int, Known[LapsesFact]] = {}
         self.units: dict[int, Known[UnitsFact]] = {}
         """What each node reports about the systemd units of resources."""
         self.types: dict[int, Known[TypesFact]] = {}
@@ -117,6 +119,10 @@ class ClusterView:
 
         The owner of this view sets them.
         """
+        self.suspended_nodes: frozenset[int] = frozenset()
+        self.suspended_groups: frozenset[str] = frozenset()
+        """The nodes without a lease that keep their incarnation, and their frozen groups. No record says so, and no
+        decision uses them. The owner of this view sets them from the heartbeats."""
         self.damaged: dict[str, str] = {}
         self.readers: dict[str, str] = {}
         """For each group whose clients read from replicas: the name of the group with the replicas, in lower case."""
@@ -225,6 +231,8 @@ class ClusterView:
                 put(self.software, int(node), Software)
             elif rest == "watchdog":
                 put(self.watchdogs, int(node), WatchdogFact)
+            elif rest == "lapses":
+                put(self.lapses, int(node), LapsesFact)
             elif rest == "units":
                 put(self.units, int(node), UnitsFact)
                 self.touched_all = True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.core.authority.messages import GroupLimit, SuspendLimits
+from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.placement.replicas import has_replica
@@ -18,6 +18,19 @@ def obstacle(view: ClusterView, group: str) -> str:
         return f"it requires the proof {level}"
     refusing = (spec for spec in view.resources_of.get(group, {}).values() if not spec.can_be_suspended)
     return next((f"the type of resource {spec.name} does not allow it" for spec in refusing), "")
+
+
+def note_suspended(view: ClusterView, node: int, report: Report) -> None:
+    """Note in the view which nodes and groups are suspended, as far as the sentinel of `node` knows."""
+    others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
+    groups = set(report.suspended or ())
+    if groups:  # a node also freezes the replicas that only stand by
+        groups = {group for group, known in view.assignments.items() if known.record.owner == node} & groups
+    if others:
+        owned = (group for group, known in view.assignments.items() if known.record.owner in others)
+        groups.update(group for group in owned if group in view.groups and not obstacle(view, group))
+    view.suspended_nodes = others if report.suspended is None else others | {node}
+    view.suspended_groups = frozenset(groups)
 
 
 class OwnLimits:

@@ -10,6 +10,7 @@ import argparse
 import os
 import signal
 import sys
+import time
 from pathlib import Path
 from typing import NoReturn
 
@@ -25,6 +26,8 @@ from quorate.lab.scenario import GROUP, group_processes, prefer_own_programs
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
+
+SILENCE_S = 10.0
 
 
 class ThreeNodes(WebServerDemo):
@@ -54,12 +57,29 @@ class ThreeNodes(WebServerDemo):
             limit_ms=0.0,
             changes=False,
         )
+        server = scenario.server_pid(owner)
+        self.step(
+            f"the switch is off for {SILENCE_S:g} s",
+            self._restart_switch,
+            limit_ms=1000 * SILENCE_S + 2 * SLACK_MS,
+            changes=False,
+        )
+        self.check("the web server has kept its process", held=group_processes(lab, owner) == [server])
         self.step(
             f"sentinel, service and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),
             limit_ms=self.bound_ms,
         )
         self.check(f"no process of the group is left on {owner.name}", held=not group_processes(lab, owner))
+
+    def _restart_switch(self) -> float:
+        scenario = self.scenario
+        began_s = scenario.lab.silence()
+        time.sleep(SILENCE_S)
+        scenario.lab.heal()
+        scenario.until("the web server answers again", lambda: bool(scenario.answering()))
+        scenario.until("the database answers again", lambda: not scenario.ask("cluster", "status")["problems"])
+        return began_s
 
     def _crash(self) -> float:
         pid = self.scenario.server_pid(self.scenario.owner())

@@ -9,6 +9,7 @@ this time, the fault can be found in the record of a prober.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import secrets
 import shutil
@@ -30,6 +31,7 @@ from quorate.lab.plan import (
     LOOPBACK_BLOCK,
     SHARED_FOLDER,
     SHARED_POINT,
+    SWITCH,
     LabError,
     Machine,
     Network,
@@ -185,6 +187,19 @@ class Lab:
             raise LabError("machines_not_connected", sender=sender, receiver=receiver)
         began_s = boot_time_s()
         self.backend.cut(cuts)
+        return began_s
+
+    def silence(self, networks: Sequence[str] = ()) -> float:
+        """Drop all packets between all machines, as a switch that restarts does. Without `networks`, on all of them."""
+        machines = [machine for machine in self.plan.machines if machine.name != SWITCH]
+        pairs = list(itertools.permutations(machines, 2))
+        began_s = boot_time_s()
+        self.backend.cut(
+            Cut(origin.name, to.name, network.name)
+            for network in parse_networks(tuple(networks))
+            for origin, to in pairs
+            if _both_on(network, origin, to)
+        )
         return began_s
 
     def heal(self) -> float:

@@ -11,11 +11,19 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 InterruptionCause = Literal[
-    "node_failure", "resource_failure", "planned_move", "no_majority", "other", "maintenance", "on_request"
+    "node_failure",
+    "resource_failure",
+    "planned_move",
+    "no_majority",
+    "suspension",
+    "other",
+    "maintenance",
+    "on_request",
 ]
 """Why a group did not work.
 
 - *no_majority*: the cluster had lost its majority, or all nodes were down.
+- *suspension*: the owner had no lease for a while, and went on afterwards.
 - *on_request*: people kept the group offline.
 """
 NOT_COUNTED: Final[frozenset[InterruptionCause]] = frozenset({"maintenance", "on_request"})

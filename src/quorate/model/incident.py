@@ -10,7 +10,7 @@ from typing import Literal
 
 from quorate.model.base import Value
 
-IncidentCause = Literal["node_lost", "resource_failed"]
+IncidentCause = Literal["node_lost", "resource_failed", "suspension"]
 IncidentOutcome = Literal["online", "on_hold", "failed", "offline", "next_owner_failed", "not_finished"]
 """The result for a group.
 

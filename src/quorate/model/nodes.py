@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from quorate.model.base import Value
 from quorate.model.drills import ScheduledDrill
 from quorate.model.maintenance import Maintenance
@@ -143,13 +145,20 @@ class Destruction(Value, frozen=True, kw_only=True):
     at: str = ""
 
 
+ProfileName = Literal["default", "fast", "wide"]
+"""The name of a set of timings (`core.authority.timings`)."""
+
+
 class ClusterSpec(Value, frozen=True, kw_only=True):
     """The specification of the cluster. `common_properties.cluster` describes the properties that people can set."""
 
     name: str
     id: str
     description: str = ""
-    profile: str = "default"
+    profile: ProfileName = "default"
+    settled_profile: str = ""
+    """The profile that was in force before the last change of `profile`, until the database has followed. Then it is
+    the same as `profile` (`core.quorum.member_timings`)."""
     lease_ms: int = 0
     networks: dict[str, str] = {}
     """The subnet of each network between the nodes, by name. Every node must have an address in every subnet."""

@@ -29,6 +29,8 @@ class Software(Value, frozen=True, kw_only=True):
     """The version that was installed on the machine after the node had started. Empty if the node runs this version."""
     can_restart: bool = False
     """True if the node can restart itself, because something starts it again when it ends with `RESTART_STATUS`."""
+    cannot_suspend: str = ""
+    """Why the node ends all its groups when its lease expires; empty if it can suspend them."""
     upgrade: str = ""
     """The id of the last request to upgrade this node that has a result."""
     upgrade_problem: str = ""

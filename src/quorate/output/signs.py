@@ -12,7 +12,7 @@ Sign = tuple[str, str]
 
 def sign_of_group(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Sign:
     """Return the sign of a group's state. `at_risk` is True if the loss of some node would take it offline."""
-    if is_old:
+    if is_old and state != "suspended":  # a node knows that without the database
         return "old", f"was {readable(state)}"
     match state:
         case "online":
@@ -25,6 +25,8 @@ def sign_of_group(state: GroupState, desired: DesiredState, *, at_risk: bool = F
             return ("off", "offline by request") if desired == "offline" else ("fail", "offline")
         case "on_hold":
             return "wait", "on hold"
+        case "suspended":
+            return "wait", "suspended"
         case "partly_online":
             return "risk", "partly online"
         case "failed":
@@ -53,6 +55,8 @@ def sign_of_node(node: NodeView) -> Sign:
     match node.state:
         case "up":
             return ("risk", "not heard by others") if node.suspected else ("on", "up")
+        case "suspended":
+            return "wait", "suspended"
         case "paused":
             return "pause", "paused"
         case "draining" | "stopping" | "joining":

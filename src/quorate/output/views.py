@@ -182,6 +182,9 @@ def _cluster(status: ClusterStatus) -> Page:
         ("database", f"{voters}; {losses}; votes are {store.votes}"),
         ("takeover", bound),
         *_heartbeat_facts(status.heartbeat_intervals),
+        ("lease", f"{status.lease_ms} ms"),
+        *(("no suspension", f"on {node}: {why}") for node, why in status.cannot_suspend.items()),
+        *(("advice", f"{one.what}; {one.remedy}") for one in status.advice),
         *((("last backup", f"{last.at}, {last.path} on {last.node}"),) if last is not None and last.path else ()),
         ("as of", f"revision {seen.revision}, {seen.age_s * 1000:.0f} ms old, from {seen.answered_by}"),
     )

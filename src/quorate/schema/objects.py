@@ -15,7 +15,9 @@ from quorate.model.resources.replication import ReplicaRole
 from quorate.model.resources.workload import GroupState, ShownResourceState
 from quorate.model.topology import InterfaceState, NetworkState
 
-NodeState = Literal["up", "paused", "draining", "stopping", "joining", "down", "being_evicted", "in_quarantine"]
+NodeState = Literal[
+    "up", "suspended", "paused", "draining", "stopping", "joining", "down", "being_evicted", "in_quarantine"
+]
 DesiredState = Literal["online", "offline"]
 
 
@@ -340,6 +342,12 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     backup: BackupStatus | None = None
     """The results of scheduled backups. None if no scheduled backup was ever due."""
     problems: tuple[Problem, ...] = ()
+    lease_ms: int = 0
+    """How long a node may run resources without news from the others."""
+    cannot_suspend: dict[str, str] = {}
+    """The nodes that end all their groups when their lease expires, each with the reason."""
+    advice: tuple[Problem, ...] = ()
+    """Settings that do not suit what the nodes have measured. Unlike problems, they cause no alert."""
 
 
 class NodeList(Value, frozen=True, kw_only=True):

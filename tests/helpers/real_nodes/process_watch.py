@@ -2,7 +2,7 @@
 
 The prober finds two active nodes only if clients can reach both. Therefore this module also reads the process lists of
 all machines, as often as this computer allows. A group is *active* if one of its processes can run (design §1), even if
-no client sees it.
+no client sees it. A suspended process does not count, but only as long as the kernel says that it is frozen.
 
 A group on a frozen machine without networks does not count as active. When the machine continues, the processes of the
 group run until the resource host has read the clock and ends them. No lease can prevent that the processes run for this
@@ -13,13 +13,20 @@ address of such a group, and the test checks that its processes end.
 from __future__ import annotations
 
 import contextlib
+import signal
 import threading
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
+from quorate.adapters.process.proc import stat_fields
+from quorate.files.control_groups import folder_of_process, is_thawed
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import group_processes, is_web_server
 from quorate.runtime.clock import boot_time_s
+
+EXITING = 0x4
+"""The flag PF_EXITING of a process."""
 
 
 @contextlib.contextmanager
@@ -33,6 +40,26 @@ def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
     finally:
         over.set()
         thread.join()
+
+
+def can_run(pid: int) -> bool:
+    """Return True unless the kernel says that the process is frozen, is being killed, or has ended.
+
+    From the order to freeze or to kill on, a process runs no code of its own. A thaw of a killed process shows nothing.
+    """
+    folder = folder_of_process(pid)
+    if folder is None:
+        return False
+    above = (one for one in (folder, *folder.parents) if (one / "cgroup.freeze").exists())
+    if not all(map(is_thawed, above)):
+        return False
+    try:
+        lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+        is_exiting = int(stat_fields(pid)[6]) & EXITING
+    except OSError:
+        return False
+    pending = (int(line.split()[1], 16) for line in lines if line.startswith(("SigPnd:", "ShdPnd:")))
+    return not is_exiting and not any(signals >> (signal.SIGKILL - 1) & 1 for signals in pending)
 
 
 class ProcessWatch:
@@ -61,4 +88,4 @@ class ProcessWatch:
         found = set(group_processes(self._lab, machine, self._is_of_group))
         if self._lab.backend.is_frozen(machine):
             self._thawing |= found
-        return bool(found - self._thawing)
+        return any(map(can_run, found - self._thawing))

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from promises import check_one_owner, check_probes
-from real_nodes.process_watch import ProcessWatch
+from real_nodes.process_watch import ProcessWatch, can_run
 
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, failover_phases, outages
@@ -89,6 +89,10 @@ class Cluster:
         """Wait until one of these nodes answers the prober. Return that node."""
         until(f"{GROUP} answers from {nodes}", lambda: self.scenario.answering() in nodes)
         return self.scenario.answering()
+
+    def is_active_on(self, node: str) -> bool:
+        """Return True if a process of the group can run on that machine."""
+        return any(map(can_run, group_processes(self.lab, self.lab.machine(node))))
 
     def until_ended(self, node: str) -> None:
         """Wait until no process of the group is left on that machine."""

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.nodes import ClusterSpec, ProfileName
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
 from simulator.cluster import SimCluster
@@ -137,12 +137,12 @@ def _silence(cluster: SimCluster, fault: Fault) -> None:
     media.unplugged |= set(fault.nodes)
     cluster.troubles.cut(fault.nodes)
     for later, node in enumerate(reversed(fault.nodes)):
-        early_s = fault.apart_s * later / max(1, len(fault.nodes) - 1)
+        early_s = fault.apart_s * cluster.chance.uniform(0.7, 1.0) if later else 0.0
         cluster.at(cluster.now + fault.duration_s - early_s, partial(media.unplugged.discard, node))
     cluster.at(cluster.now + fault.duration_s, lambda: cluster.troubles.cut(fault.nodes))
 
 
-def _change_lease(cluster: SimCluster, profile: str, lease_ms: int) -> None:
+def _change_lease(cluster: SimCluster, profile: ProfileName, lease_ms: int) -> None:
     items = cluster.engine.read(keys=[keys.SPEC_CLUSTER]).items
     spec = decode(items[0].value, ClusterSpec) if items else ClusterSpec(name="sim", id="sim", quarantine_threshold=0)
     changed = replace(spec, profile=profile, lease_ms=lease_ms, expulsion_limit=cluster.options.expulsion_limit)

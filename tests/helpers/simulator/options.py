@@ -12,6 +12,7 @@ from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.timings import DEFAULT, LeaseTimes, Pace, Timings
 from quorate.core.quorum.member_age import ANSWER_LIMIT_S
 from quorate.model.base import LocalValue
+from quorate.model.nodes import ProfileName
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.workload import StopFailureAction
 from simulator.broken_rules.rules import BrokenRule, Parts
@@ -68,7 +69,7 @@ class Fault(LocalValue):
     network: str = ""
     apart_s: float = 0.0
     """For a silence: the time between the return of the first node in `nodes` and that of the last one."""
-    lease: tuple[str, int] = ("default", 0)
+    lease: tuple[ProfileName, int] = ("default", 0)
     """For a change of the lease: the profile whose ending time is used, and `lease_ms`."""
 
 

@@ -6,6 +6,7 @@ import random
 
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model.base import replace
+from quorate.model.nodes import ProfileName
 from simulator.fault_effects import RECOVERY_FACTOR
 from simulator.options import Fault, FaultKind
 from simulator.sentinel_process import SLOW_CONFIRMATION_S
@@ -241,7 +242,7 @@ def any_faults(chance: random.Random, count: int, quiet: float, timings: Timings
 
 def silence(chance: random.Random, at: float, count: int, timings: Timings) -> Fault:
     """Draw a silence of all networks. The links return one after the other, within the pause of rule 16."""
-    length = chance.choice((_duration(chance, timings), chance.uniform(2.0, 8.0), chance.uniform(2.0, 8.0)))
+    length = chance.choice((_duration(chance, timings), chance.uniform(2.0, 8.0), chance.uniform(6.0, 10.0)))
     apart = chance.choice((0.0, 1.0, 1.0)) * max(0.0, length - 2 * timings.lease_s) / 2
     return Fault(at, "silence", tuple(chance.sample(range(1, count + 1), count)), length, apart_s=apart)
 
@@ -261,7 +262,7 @@ def silences_and_cuts(chance: random.Random, count: int, quiet: float, timings: 
     while at < quiet:
         made = silence(chance, at, count, timings)
         if chance.random() < 0.5:
-            length = timings.lease_s + chance.uniform(0.0, 1.0) * timings.takeover_bound_s
+            length = timings.lease_s + chance.uniform(0.0, 2.0) * timings.takeover_bound_s
             made = Fault(at, "silence", made.nodes[:1], length)
         faults.append(replace(made, duration_s=min(made.duration_s, quiet - at), apart_s=min(made.apart_s, quiet - at)))
         at += made.duration_s + chance.uniform(0.05, 3.0)
@@ -272,10 +273,8 @@ def lease_changes(chance: random.Random, quiet: float, timings: Timings) -> list
     """Draw changes of the lease time and the ending time: longer, back again, and often before the last one is done."""
     at, faults = chance.uniform(0.5, 5.0), list[Fault]()
     while at < quiet:
-        longer = (
-            chance.choice(("fast", "default")),
-            round(1000 * chance.uniform(timings.lease_s, LONGEST_LEASE.lease_s)),
-        )
+        profile: ProfileName = chance.choice(("fast", "default"))
+        longer = profile, round(1000 * chance.uniform(timings.lease_s, LONGEST_LEASE.lease_s))
         faults.append(Fault(at, "change_lease", lease=("default", 0) if len(faults) % 2 else longer))
         at += chance.choice((0.05, chance.uniform(0.1, 2.0), chance.uniform(2.0, 6.0)))
     return faults

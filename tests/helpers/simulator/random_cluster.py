@@ -195,3 +195,24 @@ def draw_with_upgrades(seed: int) -> Options:
             if not any(-room_s < one.at_s - fault.at_s < fault.duration_s + room_s for fault in options.faults)
         ]
     return replace(options, faults=tuple(sorted((*options.faults, *upgrades), key=lambda fault: fault.at_s)))
+
+
+def draw_with_silences(seed: int, *, broken_rule: BrokenRule | None = None) -> Options:
+    """Draw a cluster of three nodes whose only faults are silences, of all nodes or of one. Its lease may change."""
+    chance = random.Random(f"silences {seed}")
+    options = replace(draw(seed, broken_rule=broken_rule, nodes=3), groups=3, can_suspend=True, required_proof="lease")
+    timings, calm, changes = options.timings, seed % 3 == 0, seed % 3 == 1
+    options = replace(options, sites=(), nothing_ends=calm, longest_lease=LONGEST_LEASE if changes else None)
+    if calm:
+        faults, quiet = calm_silences(chance, 3, timings)
+        chaos = Chaos()
+    else:
+        quiet, chaos = 24.0, Chaos(thaw_late=0.0 if changes else 0.5)
+        faults = silences_and_cuts(chance, 3, quiet, options.slowest)
+    faults += lease_changes(chance, quiet, timings) if changes else []
+    faults = sorted((*faults, Fault(quiet, "heal")), key=lambda fault: fault.at_s)
+    may_end_at_s = quiet + SLOW_CONFIRMATION_S
+    end_s = quiet + 3 * options.slowest.takeover_bound_s + options.recovery_limit_s
+    return replace(
+        options, faults=tuple(faults), quiet_after_s=quiet, chaos=chaos, may_end_at_s=may_end_at_s, end_s=end_s
+    )

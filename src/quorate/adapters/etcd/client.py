@@ -98,14 +98,7 @@ class EtcdClient:
         self._waits: dict[asyncio.Timeout, str] = {}
         """The endpoint of each watch that waits for its next message, by the time limit with which the wait can end."""
         self.tls = tls
-        self._connections, self._connect_s = Connections(tls, connect_s), connect_s
-        self._attempt_s = 1.6 * connect_s
-        """The time limit for one attempt of a call that may be repeated, if another endpoint is left.
-
-        The limit is longer than an election. So such a call waits for a new leader, and does not change the endpoint.
-        """
-        self.brief_s = 4 * connect_s
-        """The time limit for a small question on a new connection. A failed endpoint is asked last for this time."""
+        self._connections = Connections(tls, connect_s)
 
     async def __aenter__(self) -> Self:
         return self
@@ -119,12 +112,29 @@ class EtcdClient:
         """Close every connection to etcd."""
         self._connections.close()
 
+    def use_connect_limit(self, connect_s: float) -> None:
+        """Use another limit for new connections, and for the limits that follow from it."""
+        self._connections.connect_s = connect_s
+
+    @property
+    def brief_s(self) -> float:
+        """The time limit for a small question on a new connection. A failed endpoint is asked last for this time."""
+        return 4 * self._connections.connect_s
+
+    @property
+    def _attempt_s(self) -> float:
+        """The time limit for one attempt of a call that may be repeated, if another endpoint is left.
+
+        The limit is longer than an election. So such a call waits for a new leader, and does not change the endpoint.
+        """
+        return 1.6 * self._connections.connect_s
+
     async def use_tls(self, tls: ssl.SSLContext) -> None:
         """Use this certificate and authority for new connections.
 
         The present connections are closed, and their requests end with an error.
         """
-        former, self._connections, self.tls = self._connections, Connections(tls, self._connect_s), tls
+        former, self._connections, self.tls = self._connections, Connections(tls, self._connections.connect_s), tls
         former.close()
 
     def endpoints_by_preference(self) -> tuple[str, ...]:

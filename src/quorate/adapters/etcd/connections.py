@@ -30,7 +30,7 @@ class Connections:
     """The connections of one client. With `tls`, each member must have a certificate of the trusted authority."""
 
     def __init__(self, tls: ssl.SSLContext | None, connect_s: float = CONNECT_S) -> None:
-        self._tls, self._connect_s = tls, connect_s
+        self._tls, self.connect_s = tls, connect_s
         self._is_closed = False
         self._used = set[Connection]()
         self._unused: list[tuple[float, str, Connection]] = []
@@ -58,7 +58,7 @@ class Connections:
         address = urlsplit(endpoint)
         tls = self._tls if address.scheme == "https" else None
         try:
-            async with asyncio.timeout(min(limit_s, self._connect_s)):
+            async with asyncio.timeout(min(limit_s, self.connect_s)):
                 connection = await Connection.open(address.hostname or "", address.port or 0, tls)
         except OSError as error:  # also a TLS error, and the end of the time
             raise NotSent(describe_error(error)) from error

@@ -132,7 +132,7 @@ def create(
     """
     from quorate.model.base import with_all_fields
     from quorate.node.config.paths import FilePaths
-    from quorate.node.setup.create import SetupOptions, create_cluster
+    from quorate.node.setup.create import VIRTUAL_LEASE_S, SetupOptions, create_cluster, is_virtual_machine
     from quorate.node.setup.progress import SetupProgress
 
     request = SetupOptions(
@@ -160,6 +160,14 @@ def create(
     for problem in warnings:
         print_problem(problem)
     say(f"cluster {name} is created ({replica.cluster_id}); this machine is its {with_kind(node_name)} (number 1)")
+    timings = PROFILES[profile]
+    say(
+        f"profile {profile}: other nodes take over within {timings.takeover_bound_s:.1f} s, also from a machine that "
+        f"only stands still for more than {timings.lease_s:g} s"
+    )
+    if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():
+        say("a virtual machine like this one stands still for snapshots and migrations; allow for that with:")
+        say(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
     say(f"next: start this node: {start_command()}")
     say("then create a token for each further node: quorate token create")
 

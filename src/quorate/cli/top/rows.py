@@ -86,7 +86,9 @@ def _heading(*words: str) -> Row:
 
 
 def _node(summary: ClusterSummary, node: NodeView) -> Row:
-    sign = ("old", f"was {readable(node.state)}") if summary.is_old else sign_of_node(node)
+    sign = (
+        ("old", f"was {readable(node.state)}") if summary.is_old and node.state != "suspended" else sign_of_node(node)
+    )
     cells = (
         Cell(printable_text(node.name)),
         shown_sign(sign),

@@ -16,14 +16,13 @@ from quorate.control.cluster.alert_receivers import receiver_problems
 from quorate.control.cluster.fence_devices import device_problems
 from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.registered_types import registration_problems
-from quorate.control.execution.names import name_problems, name_taken, unknown_input
+from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.checkpoints import checkpoint_path_problems
 from quorate.control.groups.dependencies import resource_cycle_problems
 from quorate.control.groups.group_sets import group_cycle_problems
 from quorate.control.groups.placement_warnings import time_zone_problems
 from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
-from quorate.core.authority.timings import PROFILES
 from quorate.core.backup_schedule import schedule_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -107,8 +106,6 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         found = name_problems(wanted.cluster.name, "name") + record_problems(
             CLUSTER, wanted.cluster, CLUSTER_PROPERTIES
         )
-        if wanted.cluster.profile not in PROFILES:
-            found.append(unknown_input("profile", wanted.cluster.profile, PROFILES, "profile"))
         if not found:
             found = [*timing_problems(wanted.cluster), *schedule_problems(wanted.cluster)]
             found += time_zone_problems(wanted.cluster)

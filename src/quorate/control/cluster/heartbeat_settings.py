@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.control.queries.heartbeats import slowest_timings
 from quorate.core.authority.heartbeat_intervals import REACHES, Reach
-from quorate.core.authority.timings import PROFILES
+from quorate.core.authority.timings import PROFILES, in_force
+from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import settings_of
+from quorate.core.timing_advice import takeover_bound_s
+from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
-from quorate.model.problems import Problem, error
+from quorate.model.problems import Problem, error, warning
 
 MIN_THRESHOLD: Final = 3
 """The smallest number of missing heartbeats after which a node may count as silent.
@@ -28,6 +32,12 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     The settings for other subnets and sites are checked even if no nodes are that far apart yet. Without this check,
     the settings could become wrong when a node joins or gets a site.
     """
+    cluster = replace(cluster, settled_profile="")
+    profile = PROFILES[cluster.profile]
+    if cluster.lease_ms and in_force(cluster.profile, lease_ms=cluster.lease_ms).problems():
+        least_ms = round(1000 * max(profile.shortest_lease_s, profile.suspicion_s + 0.001))
+        where, value = "properties.lease_ms", cluster.lease_ms
+        return [error("lease_too_short", where=where, value=value, profile=cluster.profile, least_ms=least_ms)]
     found: list[Problem] = []
     reported: set[str] = set()
     for distance in REACHES:
@@ -37,6 +47,18 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
             reported.add(problem.what)
             found.append(problem)
     return found
+
+
+def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
+    """Return a warning with the former and the new takeover bound, if a change of the lease or profile alters it."""
+    former = view.cluster_spec
+    if (former.profile, former.lease_ms) == (changed.profile, changed.lease_ms):
+        return ()
+    old_s, new_s = (
+        f"{takeover_bound_s(view, slowest_timings(view, replace(one, settled_profile=''))):.1f}"
+        for one in (former, changed)
+    )
+    return (warning("takeover_changes", where="cluster", former=old_s, new=new_s),) if old_s != new_s else ()
 
 
 def _minimum_problems(cluster: ClusterSpec, distance: Reach) -> list[Problem]:
@@ -55,10 +77,10 @@ def _minimum_problems(cluster: ClusterSpec, distance: Reach) -> list[Problem]:
 
 
 def _timing_problem(cluster: ClusterSpec, distance: Reach) -> Problem | None:
-    timings, profile = settings_of(cluster).timings(distance), PROFILES[cluster.profile]
+    timings = settings_of(cluster).timings(distance)
     if not timings.problems():
         return None
-    most_ms = int((profile.lease_s - 4 * profile.store_election_s - 0.1) * 1000 + 1e-6)
+    most_ms = int((timings.lease_s - timings.shortest_lease_s + timings.heartbeat_s) * 1000 + 1e-6)
     return error(
         "timings_impossible",
         where=f"properties.{distance}_delay_ms",
@@ -66,5 +88,5 @@ def _timing_problem(cluster: ClusterSpec, distance: Reach) -> Problem | None:
         heartbeat_ms=round(timings.heartbeat_s * 1000),
         suspicion_ms=round(timings.suspicion_s * 1000),
         most_ms=most_ms,
-        lease_ms=round(profile.lease_s * 1000),
+        lease_ms=round(timings.lease_s * 1000),
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.control.cluster.core_group import change_address, publish_name
-from quorate.control.cluster.heartbeat_settings import timing_problems
+from quorate.control.cluster.heartbeat_settings import takeover_warnings, timing_problems
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.names import name_problems
@@ -43,6 +43,7 @@ def change_cluster(view: ClusterView, request: PropertyChange, change_context: C
     if problems:
         raise Refused(problems)
     combined, warnings, operation = CombinedChange(view), cluster_placement_warnings(view, changed), ""
+    warnings += takeover_warnings(view, changed)
     if changed != known.record:
         combined.add(write_cluster(known, changed, change_context, "set"))
     if address is not None:

@@ -62,6 +62,7 @@ def set_quorum(
         model=model,
         kind=kind or former.kind,
         path=path or former.path,
+        profile=view.cluster_spec.profile if kind and not former.kind else former.profile,
         dynamic_votes=former.dynamic_votes if request.dynamic_votes is None else request.dynamic_votes,
         lower_priority_node=lower,
     )

@@ -37,6 +37,7 @@ class EventDescriptions:
         self._networks = NetworkEvents()
         self._specifications = SpecificationEvents()
         self._up: frozenset[int] = frozenset()
+        self._suspended: frozenset[int] = frozenset()
         self._nodes: dict[int, str] = {}
         self._quarantined: dict[int, float] = {}
         """The newest failure of each node in quarantine, as seconds of the coordinator's wall clock."""
@@ -56,6 +57,7 @@ class EventDescriptions:
             if any(affects_networks(key) for key in kept):
                 found += self._networks.describe(view)
         found += self._describe_membership(view)
+        found += self._describe_suspensions(view)
         if not self._has_started:
             self._has_started = True
             return []
@@ -90,6 +92,16 @@ class EventDescriptions:
         names = ", ".join(node_name(view, node) for node in sorted(up)) or "none"
         data: Data = {"members": ",".join(map(str, sorted(up))), "epoch": view.authority.epoch}
         return [ClusterEvent("membership_changed", "cluster", data, {"members": names})]
+
+    def _describe_suspensions(self, view: ClusterView) -> Iterator[ClusterEvent]:
+        former, self._suspended = self._suspended, view.suspended_nodes
+        for node in sorted(self._suspended - former):
+            owners = (known.record.owner for group in view.suspended_groups if (known := view.assignments.get(group)))
+            count = sum(owner == node for owner in owners)
+            data: Data = {"node": node, "groups": count}
+            yield ClusterEvent("node_suspended", node_name(view, node), data, {"frozen": counted(count, "group")})
+        for node in sorted(former - self._suspended):
+            yield ClusterEvent("node_suspension_ended", node_name(view, node), {"node": node})
 
     def _describe_key(self, view: ClusterView, key: str) -> Iterator[ClusterEvent]:
         head, _, rest = key.partition("/")

@@ -71,6 +71,8 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
         return resource_fact(view, resource)
+    if assignment.owner in view.suspended_nodes and resource.group not in view.suspended_groups:
+        return ResourceFact(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
         return resource_fact(view, resource)
     needed_proof = missing_proof(view, resource.group)
@@ -96,6 +98,8 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     ]
     counting = [state for state, is_failure_ignored in states if not (is_failure_ignored and state in STOPPED_STATES)]
     found = group_state(counting or [state for state, _ in states] or ["offline"])
+    if group in view.suspended_groups and found not in {"offline", "failed"}:
+        return "suspended"
     on_hold = assignment is not None and assignment.phase == "hold" and wants_online(intent)
     return "on_hold" if found == "offline" and on_hold else found
 

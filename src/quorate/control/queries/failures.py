@@ -136,6 +136,12 @@ def outage_problems(view: ClusterView, group: GroupView, wall_s: float) -> list[
     if group.desired_state != "online" or not group.resources:
         return []
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
+    if group.state == "suspended":
+        return [error("group_suspended", where=where, group=group.name, node=group.owner)]
+    if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.suspended_nodes:
+        return [
+            error("group_not_online", where=where, group=group.name, state="offline", why=": its node has no lease")
+        ]
     if group.state != "failed" and not is_out:
         missing = ", ".join(one.name for one in group.resources if one.state != "online")
         partly = warning("group_partly_offline", where=where, group=group.name, resources=missing)

@@ -54,6 +54,8 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
         if quarantine(view, node, wall_s) is not None and not is_needed(view, node):
             return "in_quarantine"
         return "joining" if node in view.authority.joins else "down"
+    if node in view.suspended_nodes:
+        return "suspended"
     intent = view.node_intent(node)
     if intent.stopping:
         return "stopping"
@@ -72,6 +74,8 @@ def _state_since(view: ClusterView, node: int, state: NodeState) -> str:
             at_s = view.node_intent(node).requested_at_s
         case "joining":
             at_s = join.record.at_s if join is not None else 0.0
+        case "suspended":
+            at_s = 0.0
         case _:
             assert_never(state)
     return utc_text(at_s) if at_s else ""
@@ -159,7 +163,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         reported=fact.state if fact.state != shown_state(fact.state) else "",
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
-        detail=fact.detail,
+        detail="suspended with its group" if spec.group in view.suspended_groups else fact.detail,
         health_check=check_words(spec, fact),
         restarts=fact.restarts_made,
         failures=failure_counts(view, spec),

@@ -73,7 +73,6 @@ def _cluster(context: Context) -> list[ObjectProperties]:
         "id": spec.id,
         "name": spec.name,
         "address": cluster_address(view),
-        "profile": spec.profile,
         "functional_level": spec.functional_level,
         "max_number_of_nodes": MAX_NODES,
         "quorum_type": quorum.model,

@@ -57,8 +57,10 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
+from quorate.core.quorum.member_timings import can_spare, outdated_members
 from quorate.core.quorum.outlook import quorum_status, storage_objection, storage_problem, voter_name
 from quorate.core.reasons import node_name
+from quorate.core.timing_advice import lease_advice, takeover_bound_s
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, error, warning
@@ -76,6 +78,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     coordinator = view.authority.coordinator
     store, groups = view_store(view), list_groups(context).groups
     heartbeat_intervals = view_heartbeat_intervals(view, cluster)
+    timings = slowest_timings(view, cluster)
     return ClusterStatus(
         id=cluster.id,
         name=cluster.name,
@@ -84,7 +87,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         profile=cluster.profile,
         coordinator=node_name(view, coordinator.record.node) if coordinator else "",
         epoch=view.authority.epoch,
-        takeover_bound_s=round(slowest_timings(view, cluster).takeover_bound_s, 3),
+        takeover_bound_s=round(takeover_bound_s(view, timings), 3),
         heartbeat_ms=heartbeat_intervals[0].heartbeat_ms,
         suspicion_ms=heartbeat_intervals[0].suspicion_ms,
         heartbeat_intervals=heartbeat_intervals,
@@ -98,6 +101,11 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         networks=view_networks(view),
         backup=view.backup.record if view.backup is not None else None,
         problems=tuple(_problems(context, store, groups)),
+        lease_ms=round(1000 * timings.lease_s),
+        cannot_suspend={
+            node_name(view, node): why for node in sorted(view.nodes) if (why := software_of(view, node).cannot_suspend)
+        },
+        advice=tuple(lease_advice(view, timings, context.wall_time_s())),
     )
 
 
@@ -154,6 +162,8 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
     found += checkpoint_problems(view)
     found += member_problems(view)
+    for name in (node_name(view, node) for node in outdated_members(view) if not can_spare(view, node)):
+        found.append(warning("member_timings_wait", where=f"node.{name}", node=name))
     found += key_problems(view)
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())

@@ -35,7 +35,7 @@ def validation_report(
         clocks_s=clocks_s,
         paths=tuple(_measured_path(path) for path in paths if path.measured and path.heard),
         cluster=status.name,
-        cluster_problems=status.problems,
+        cluster_problems=(*status.problems, *status.advice),
     )
     return make_report(measured, at)
 

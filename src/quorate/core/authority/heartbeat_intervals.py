@@ -28,6 +28,8 @@ class HeartbeatSettings:
     delays_ms: Mapping[Reach, int] = field(default_factory=dict)
     thresholds: Mapping[Reach, int] = field(default_factory=dict)
     lease_ms: int = 0
+    settled_profile: str = ""
+    """The former profile, as long as the change to `profile` is not finished."""
 
     def timings(self, reach: Reach = "same_subnet") -> Timings:
         """Return the heartbeat timings between two nodes whose kind of connection is `reach`.
@@ -37,7 +39,9 @@ class HeartbeatSettings:
         """
         delay_ms = self.delays_ms.get(reach, 0) or self.delays_ms.get("same_subnet", 0)
         threshold = self.thresholds.get(reach, 0) or self.thresholds.get("same_subnet", 0)
-        return in_force(self.profile, delay_ms, threshold, self.lease_ms)
+        wanted = in_force(self.profile, delay_ms, threshold, self.lease_ms)
+        former = PROFILES.get(self.settled_profile) if self.settled_profile != self.profile else None
+        return wanted if former is None else wanted.safe_beside(former)
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,4 +135,5 @@ def settings_of_mapping(cluster: Mapping[str, object]) -> HeartbeatSettings:
         {reach: number(f"{reach}_delay_ms") for reach in REACHES},
         {reach: number(f"{reach}_threshold") for reach in REACHES},
         number("lease_ms"),
+        str(cluster.get("settled_profile", "")),
     )

@@ -202,6 +202,9 @@ class Report:
     """The order that the sentinel follows. Only the first report to a newly connected service contains it."""
     lapsed_at: float = 0.0
     """When a lease of this node last expired; 0.0 if that has never happened."""
+    stalled_at: float = 0.0
+    stalled_s: float = 0.0
+    """When the sentinel last ran again after it had stood still for half a lease or longer, and for how long it had."""
     suspended: tuple[str, ...] | None = None
     """The ids of the groups that are frozen; None if the node is not suspended (rule 15)."""
 
@@ -209,7 +212,7 @@ class Report:
         """Return everything except the times, and the log positions, which change with each write of the database."""
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
-            *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.suspended),
+            *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),
             *(
                 (h.peer, h.epoch, h.up, h.acting, h.silent, h.heard, h.mutual, h.ended, h.released_epoch)
                 for h in self.heard

@@ -16,6 +16,7 @@ FREEZING_FRACTION = 0.25
 """The part of G in which the sentinel may freeze the resource hosts. After it, they end their resources themselves."""
 ENDING_FRACTION = 0.75
 """The part of G after which a process that has not ended or frozen the resources is killed, and they with it."""
+LONGEST_LEASE_S = 120.0
 SUSPICIONS_PER_LEASE = 5
 """If the lease is longer than that of the profile, the suspicion time is at least the lease divided by this number."""
 
@@ -79,6 +80,11 @@ class Timings:
     def pace(self) -> Pace:
         """The heartbeat interval and the suspicion time of these timings."""
         return Pace(self.heartbeat_s, self.suspicion_s)
+
+    def safe_beside(self, other: Timings) -> Timings:
+        """Return timings that also work while some nodes or members of the database still use the `other` ones."""
+        slower = max(self, other, key=lambda one: one.store_election_s)
+        return slower.at(self.pace.mildest(other.pace)).with_lease(self.lease_times.longest(other.lease_times))
 
     def at(self, pace: Pace) -> Timings:
         """Return the same timings with the heartbeat interval and the suspicion time of `pace`."""
@@ -151,10 +157,15 @@ class Timings:
         """
         return max(self.suspicion_s, 2 * self.store_election_s) + self.declaration_wait_s
 
+    @property
+    def shortest_lease_s(self) -> float:
+        """4 x election + heartbeat + 100 ms: with a shorter lease, healthy resources would stop during elections."""
+        return 4 * self.store_election_s + self.heartbeat_s + 0.1
+
     def problems(self) -> tuple[str, ...]:
         """Return the reasons why these timings must not be used; empty if they may be used."""
         found: list[str] = []
-        least = 4 * self.store_election_s + self.heartbeat_s + 0.1
+        least = self.shortest_lease_s
         if self.lease_s < least - 1e-9:
             found.append(
                 f"the lease of {self.lease_s * 1000:.0f} ms is shorter than 4 x database election + heartbeat + 100 ms"

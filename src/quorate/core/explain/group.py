@@ -30,6 +30,7 @@ from quorate.core.missing_types import different_versions
 from quorate.core.placement.choose import objection, place
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import cause_sentence, in_words, node_name, node_title, proof_sentence, state_words
+from quorate.core.suspend_limits import obstacle
 from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import (
@@ -130,6 +131,17 @@ def _why_here(view: ClusterView, group: GroupSpec, assignment: Assignment | None
     return tuple(dict.fromkeys(sentences))
 
 
+def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
+    """Return what has become of a group whose owner has no lease."""
+    if group.id in view.suspended_groups:
+        return (
+            "the group is suspended: it goes on when its node has a lease again; it is killed if another node takes it "
+            f"over, or after {group.suspend_limit_s} s (suspend_limit_s)"
+        )
+    why = obstacle(view, group.id) or "it has reached its suspend_limit_s, or a part of it could not be frozen"
+    return f"the group was killed, and starts again when its node has a lease: {why}"
+
+
 def _obstacles(
     placement_state: PlacementState,
     group: GroupSpec,
@@ -181,6 +193,10 @@ def _obstacles(
             remedies.append(f"if {with_kind(owner)} is certainly off, confirm it: quorate node confirm-off {owner}")
             remedies.append(f"or start {with_kind(owner)} again: then the groups can run")
         return sentences, remedies
+    if assignment.owner in view.suspended_nodes:
+        sentences.append(f"the owner, {with_kind(owner)}, has no lease")
+        sentences.append(_suspension_sentence(view, group))
+        return sentences, [*remedies, "repair the networks, or start the other nodes"]
     if member.record.suspicion is not None and not member.record.suspicion.must_leave:
         sentences.append(
             f"the owner, {with_kind(owner)}, is silent; other nodes take over its groups when its lease has expired"

@@ -139,6 +139,8 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
                 f"{attestation.kind} by {attestation.by} at {attestation.at}"
                 + (f": {attestation.reason}" if attestation.reason else "")
             )
+    elif node in view.suspended_nodes:
+        sentences.append("the node is suspended: it has no lease, and runs no resources until it gets one again")
     else:
         sentences.append("the node is up")
     if member is not None and member.record.state == "up" and (suspicion := member.record.suspicion) is not None:

@@ -11,9 +11,11 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
+from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue
+from quorate.model.lapses import Resumption
 from quorate.model.resources.workload import FAILED_STATES, GroupFact, ResourceSpec, should_be_online
 
 MOVES: Final = frozenset({"moved", "drained", "failback"})
@@ -44,6 +46,9 @@ class InterruptionRecorder:
         self._silent_since_s: dict[int, float] = {}
         """Since when each suspected node is silent. Its groups may have stopped at that time."""
 
+        self._resumptions = NewResumptions()
+        self._lost_at_s: dict[int, tuple[str, float]] = {}
+        """The last incarnation of each node that has ended, and when it stopped, on the clock of this node."""
         self.gap: Interruption | None = None
         """The time without a coordinator before this node became the coordinator, if it was long.
 
@@ -64,7 +69,24 @@ class InterruptionRecorder:
                     self._silent_since_s.pop(node, None)
         for group in view.groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
             self._check(view, group, wall_s)
+        for node, resumption in self._resumptions.take(view):
+            self._add_suspension(view, node, resumption, wall_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - ENDED_KEPT_S]
+
+    def _add_suspension(self, view: ClusterView, node: int, resumption: Resumption, wall_s: float) -> None:
+        """Add the time in which a node without a lease ran none of its groups. It can report that only afterwards."""
+        resumed_s = wall_s - resumption.ago_ms / 1000
+        made = Interruption(since_s=resumed_s - interrupted_s(view, resumption), cause="suspension")
+        for group in (*resumption.frozen, *resumption.killed):
+            now = self.open.get(group)
+            if now is None:
+                later_s = restart_s(view, node, resumption, group) if group in resumption.killed else 0.0
+                self.ended = [
+                    one for one in self.ended if one.group != group or one.interruption.since_s < made.since_s
+                ]
+                self.ended.append(EndedInterruption(group, made, resumed_s + later_s))
+            elif now.cause not in NOT_COUNTED and made.since_s < now.since_s:
+                self.open[group] = made
 
     def begin_earlier(self, view: ClusterView, group: str, earlier: Interruption) -> None:
         """Let the last interruption of a group begin earlier than this node has seen, and with another cause."""
@@ -86,8 +108,8 @@ class InterruptionRecorder:
         seen_s = self._last_failure_s.get(group, failure_s)
         self._last_failure_s[group] = failure_s
         if cause is None and known is None and seen_s < failure_s < online_s:
-            short = Interruption(since_s=failure_s, cause="resource_failure")
-            self.ended.append(EndedInterruption(group, short, online_s))
+            short = Interruption(since_s=wall_s - (online_s - failure_s), cause="resource_failure")
+            self.ended.append(EndedInterruption(group, short, wall_s))  # the two times are from the owner's clock
         if known is not None and group in self._requested:
             known = self.open[group] = self._after_request(group, known, cause, wall_s)
         if known is not None and cause is not None and (known.cause in NOT_COUNTED) == (cause in NOT_COUNTED):
@@ -120,8 +142,12 @@ class InterruptionRecorder:
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
         """Return the last sign of life of a lost node, or the end of its lease if that was earlier."""
         member = view.authority.members.get(node)
-        stopped_at_s = member.record.stopped_at_s if member is not None else 0.0
-        return min(self._silent_since_s.get(node, wall_s), stopped_at_s or wall_s)
+        if member is not None and self._lost_at_s.get(node, ("", 0.0))[0] != member.record.incarnation:
+            record = member.record  # both of its times are from the clock of the node that wrote it
+            stopped_for_s = max(0.0, record.at_s - record.stopped_at_s) if record.stopped_at_s else 0.0
+            self._lost_at_s[node] = record.incarnation, wall_s - stopped_for_s
+        last_s = min(self._silent_since_s.get(node, wall_s), self._lost_at_s.get(node, ("", wall_s))[1])
+        return min(last_s + served_on_s(view, node), wall_s)
 
 
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:

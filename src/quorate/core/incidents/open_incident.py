@@ -9,9 +9,10 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.reasons import node_name, node_title
 from quorate.model.incident import Incident, IncidentCause, IncidentEntry, PhaseDurations
+from quorate.model.lapses import Resumption
 from quorate.model.messages.events import STEPS
 from quorate.model.messages.message import filled, with_kind
-from quorate.model.shown_text import readable
+from quorate.model.shown_text import counted, readable
 
 EACH_GROUP_UP_TO = 20
 """If an incident has more groups than this, its timeline has only the first and the last entry of each kind of step."""
@@ -20,39 +21,34 @@ EACH_GROUP_UP_TO = 20
 class Timeline:
     """Collects the steps of one incident, with their times."""
 
-    def __init__(self, began_s: float) -> None:
-        self._began_s = began_s
-        self._entries: list[IncidentEntry] = []
+    def __init__(self) -> None:
+        self._entries: list[tuple[float, str, str]] = []
         self._counts: Counter[str] = Counter()
-        self._latest: dict[str, IncidentEntry] = {}
+        self._latest: dict[str, tuple[float, str, str]] = {}
 
     def add(self, at_s: float, node: str, code: str, **values: object) -> None:
         """Add a step of `node` to the timeline. The catalogue of texts says in words what `code` means."""
-        self._entries.append(self._entry(at_s, node, code, values))
+        self._entries.append((at_s, node, filled(STEPS[code].text, values)))
 
     def add_of_group(self, view: ClusterView, code: str, affected_group: AffectedGroup, of: int, at_s: float) -> None:
         """Add a step of one group to the timeline. `of` is the number of groups in the incident."""
         known = view.assignments.get(affected_group.group)
         to = node_name(view, known.record.to) if known is not None else ""
         node = node_name(view, affected_group.owner) if code != "deleted" else ""
-        entry = self._entry(at_s, node, code, {"group": affected_group.name, "to": to})
+        entry = at_s, node, filled(STEPS[code].text, {"group": affected_group.name, "to": to})
         self._counts[code] += 1
         if of <= EACH_GROUP_UP_TO or self._counts[code] == 1:
             self._entries.append(entry)
         else:
             self._latest[code] = entry
 
-    def entries(self) -> tuple[IncidentEntry, ...]:
-        """Return all entries of the timeline, sorted by time."""
-        entries = list(self._entries)
-        for code, entry in self._latest.items():
-            description = f"{entry.what} (the last of {self._counts[code]} groups)"
-            entries.append(IncidentEntry(at_ms=entry.at_ms, node=entry.node, what=description))
-        return tuple(sorted(entries, key=lambda entry: entry.at_ms))
-
-    def _entry(self, at_s: float, node: str, code: str, values: dict[str, object]) -> IncidentEntry:
-        at_ms = max(0, round(1000 * (at_s - self._began_s)))
-        return IncidentEntry(at_ms=at_ms, node=node, what=filled(STEPS[code].text, values))
+    def entries(self, began_s: float) -> tuple[IncidentEntry, ...]:
+        """Return all entries of the timeline, sorted by the time since `began_s`."""
+        found = list(self._entries)
+        for code, (at_s, node, what) in self._latest.items():
+            found.append((at_s, node, f"{what} (the last of {self._counts[code]} groups)"))
+        made = (IncidentEntry(at_ms=max(0, round(1000 * (at - began_s))), node=by, what=what) for at, by, what in found)
+        return tuple(sorted(made, key=lambda entry: entry.at_ms))
 
 
 def failure(subject: str, detail: str) -> str:
@@ -108,11 +104,17 @@ class OpenIncident:
     affected_groups: dict[str, AffectedGroup] = field(default_factory=dict)
     unsettled_groups: set[str] = field(default_factory=set)
     """Ids of the groups that are neither online again nor have another final state."""
-    timeline: Timeline = field(init=False)
-
-    def __post_init__(self) -> None:
-        """Begin the timeline of the incident."""
-        self.timeline = Timeline(self.began_s)
+    timeline: Timeline = field(default_factory=Timeline)
+    lost: list[int] = field(default_factory=list)
+    """The nodes whose incarnations have ended."""
+    resumed: dict[int, Resumption] = field(default_factory=dict)
+    """The nodes that were suspended and went on."""
+    lapsed_s: float | None = None
+    """When a node of the incident lost its lease although its machine ran. Other nodes may report the same cause."""
+    settled_s: float = 0.0
+    """When the last node of the incident was declared down, or went on."""
+    waits_until_s: float = 0.0
+    """Until when the incident stays open for such reports."""
 
     def add_group(self, affected_group: AffectedGroup) -> None:
         """Add a group that the incident concerns."""
@@ -140,20 +142,42 @@ class OpenIncident:
             stop_ms=max((one.stop_ms for one in durations), default=0),
             start_ms=max((one.start_ms for one in durations), default=0),
         )
-        last_s = max((affected_group.done_s or now_s for affected_group in affected_groups), default=now_s)
-        where = node_title(view, self.node)
-        lost = self.cause == "node_lost"
-        what = f"{where} failed ({self.detail})" if lost else f"{failure(self.subject, self.detail)} on {where}"
-        after = f", {last_s - self.began_s:.2f} s after the failure" if affected_groups else ""
+        last_s = max((one.done_s or now_s for one in affected_groups), default=self.settled_s or now_s)
         return Incident(
             id=self.id,
             cause=self.cause,
             node=self.node,
-            sentence=f"{what}; {outcome_of(view, affected_groups)}{after}",
+            sentence=self._sentence(view, last_s - self.began_s),
             began_s=wall_s - (now_s - self.began_s),
             duration_ms=round(1000 * (last_s - self.began_s)),
             durations=longest,
             groups=tuple(affected_group.record(one) for affected_group, one in each[:GROUPS_KEPT]),
             more_groups=max(0, len(each) - GROUPS_KEPT),
-            timeline=self.timeline.entries(),
+            timeline=self.timeline.entries(self.began_s),
         )
+
+    def _sentence(self, view: ClusterView, length_s: float) -> str:
+        """Return what happened and, after a semicolon, what became of the groups."""
+        frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
+        others = [one for group, one in self.affected_groups.items() if group not in frozen]
+        outcomes = [f"{outcome_of(view, others)}, {length_s:.2f} s after the failure"] if others else []
+        if frozen:
+            suspended = f"{counted(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
+            outcomes.insert(0, f"{suspended} and went on" if others else f"{suspended}, none was restarted")
+        return "; ".join((self._cause(view), *(outcomes or [outcome_of(view, [])])))
+
+    def _cause(self, view: ClusterView) -> str:
+        if self.cause == "resource_failed":
+            return f"{failure(self.subject, self.detail)} on {node_title(view, self.node)}"
+        if self.cause == "node_lost":
+            return f"{_nodes(view, self.lost)} failed ({self.detail})"
+        nodes = sorted({*self.lost, *self.resumed})
+        if not (silent_ms := max(one.silent_ms for one in self.resumed.values())):
+            without_s = max(one.suspended_ms for one in self.resumed.values()) / 1000
+            return f"{_nodes(view, nodes)} had no lease for {without_s:.1f} s"
+        of = "" if len(nodes) > 1 and view.authority.up().keys() <= set(nodes) else f" of {_nodes(view, nodes)}"
+        return f"all networks{of} were silent for {silent_ms / 1000:.1f} s"
+
+
+def _nodes(view: ClusterView, nodes: list[int]) -> str:
+    return node_title(view, nodes[0]) if len(nodes) == 1 else f"nodes {', '.join(node_name(view, n) for n in nodes)}"

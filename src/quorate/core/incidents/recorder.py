@@ -4,28 +4,40 @@ Every node that watches the same database finds the same incidents with the same
 the node that is coordinator when an incident ends can write the record of the incident.
 
 `IncidentRecorder` remembers the state of every node and every suspicion, and compares only the records that changed. An
-incident begins when a node that owned groups goes down, or when an owner gives up a group. An incident ends when all
-its groups are settled. The first call of `update` only records the present state and opens no incident.
+incident begins when a node that owned groups goes down, when a node reports a suspension, or when an owner gives up a
+group. Nodes that lose their leases at the same time are one incident. An incident ends when all its groups are
+settled. The first call of `update` only records the present state and opens no incident.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
+from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
+from quorate.core.network.discovery import timings_of
 from quorate.core.reasons import in_words, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.incident import Incident
+from quorate.model.lapses import Resumption
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupFact, ResourceFact, wants_online
+from quorate.model.shown_text import counted
 
 MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""
 ENDED_KEPT = 50
+SAME_CAUSE_S = 0.5
+"""Nodes that fail within so many seconds have the same cause. Nodes that only lose their leases get a lease more."""
+REPORTS_S = 2.0
+"""How long an incident waits for more nodes with the same cause, in seconds. After a silence, it also waits for their
+links (rule 16)."""
 
 
 class SeenSuspicion(MutableState):
@@ -59,6 +71,7 @@ class IncidentRecorder:
         The former assignments show which groups a lost node owned, even if the same change already brought their next
         assignments.
         """
+        self._resumptions = NewResumptions()
         self._coordinator = 0
         self._begun = False
 
@@ -75,6 +88,7 @@ class IncidentRecorder:
         kept = None if changed is None else list(dict.fromkeys(changed))
         nodes = view.authority.members.keys() if kept is None else _nodes(kept)
         groups = view.groups.keys() if kept is None else changed_groups(kept)
+        resumptions = self._resumptions.take(view)
         if not self._begun:
             self._begun = True
             self._members = {node: known.record for node, known in view.authority.members.items()}
@@ -83,6 +97,8 @@ class IncidentRecorder:
             self._remember(view, view.groups.keys())
             self._given_up = _failed_before(view)
             return
+        for node, resumption in resumptions:
+            self._add_resumption(view, node, resumption, now_s)
         for node in sorted(nodes):
             self._check_member(view, node, now_s)
         self._note_coordinator(view, now_s)
@@ -94,7 +110,7 @@ class IncidentRecorder:
                 known,
                 now_s,
                 wall_s,
-                known.unsettled_groups if not kept or nodes else known.unsettled_groups & groups,
+                known.unsettled_groups if not kept or nodes or resumptions else known.unsettled_groups & groups,
             )
         self._remember(view, view.assignments.keys() | self._owned.keys() if kept is None else groups)
         for seen in self.ended.keys() & view.incidents.keys():
@@ -155,8 +171,17 @@ class IncidentRecorder:
             seen = None
         detected_s, silent_s = (seen.at_s, seen.silent_s) if seen is not None else (now_s, 0.0)
         proof_text, lost = proof_sentence(proof), node_name(view, member.node)
-        began_s = min(detected_s - silent_s, stopped_s)
-        made = OpenIncident(incident, "node_lost", member.node, proof_text, began_s, detected_s)
+        began_s = min(min(detected_s - silent_s, stopped_s) + served_on_s(view, member.node), now_s)
+        has_run = proof in {"ended", "replaced"} and stopped_s < now_s
+        made = self._with_same_cause(view, member.node, began_s, has_run=has_run)
+        made = made or OpenIncident(incident, "node_lost", member.node, proof_text, began_s, max(began_s, detected_s))
+        made.lost.append(member.node)
+        made.began_s, made.settled_s = min(made.began_s, began_s), now_s
+        if has_run:
+            made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORTS_S)
+        if made.cause == "suspension" and not any(one.silent_ms for one in made.resumed.values()):
+            made.cause, made.node, made.detail = "node_lost", member.node, proof_text  # the others lost the database
+            made.detected_s = detected_s
         if stopped_s < detected_s - silent_s:
             made.timeline.add(stopped_s, lost, "no_authority")
         if silent_s:
@@ -170,15 +195,55 @@ class IncidentRecorder:
             if not wants_online(view.intent(group)) or now.phase == "hold":
                 continue
             for other in self._open.values():
-                other.hand_over_group(group, now_s, f"the new owner failed, too (incident {incident})")
+                other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
             movable_since_s = now_s if missing_proof(view, group) is None else None
             name = view.groups[group].record.name
             made.add_group(AffectedGroup(group, name, member.node, member.node, movable_since_s, now.number))
-        self._open[incident] = made
+        self._open[made.id] = made
+
+    def _with_same_cause(self, view: ClusterView, node: int, began_s: float, *, has_run: bool) -> OpenIncident | None:
+        """Return the open incident of other nodes that began at the same time.
+
+        `has_run` is True if the machine of `node` ran, so that its trouble began at some time within its last lease.
+        """
+        lease_s = timings_of(view.cluster_spec).lease_s
+        for known in self._open.values():
+            apart_s = SAME_CAUSE_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
+            is_new = known.cause != "resource_failed" and node not in (*known.lost, *known.resumed)
+            if is_new and abs(known.began_s - began_s) <= apart_s:
+                return known
+        return None
+
+    def _add_resumption(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
+        """Add a node that was suspended to the incident of its cause, or open one."""
+        resumed_s = now_s - resumption.ago_ms / 1000
+        began_s, lapsed_s = resumed_s - interrupted_s(view, resumption), resumed_s - resumption.suspended_ms / 1000
+        made = self._with_same_cause(view, node, began_s, has_run=True)
+        made = made or OpenIncident(
+            self._free_id(view.lapses[node].revision), "suspension", node, "", began_s, lapsed_s
+        )
+        made.cause = "suspension" if resumption.silent_ms else made.cause
+        made.resumed[node], made.lapsed_s = resumption, lapsed_s
+        made.began_s, made.settled_s = min(made.began_s, began_s), max(made.settled_s, resumed_s)
+        made.waits_until_s = now_s + REPORTS_S + min(resumption.suspended_ms / 1000, LONGEST_PAUSE_S)
+        name = node_name(view, node)
+        made.timeline.add(lapsed_s, name, "suspends")
+        made.timeline.add(resumed_s, name, "resumes", frozen=counted(len(resumption.frozen), "group"))
+        for group in (*resumption.frozen, *resumption.killed):
+            if group in view.groups and group in view.assignments and group not in made.affected_groups:
+                number = view.assignments[group].record.number
+                one = AffectedGroup(group, view.groups[group].record.name, node, node, resumed_s, number)
+                one.assigned_s = resumed_s
+                made.add_group(one)
+                if group in resumption.frozen or not is_out_of_service(view, group):
+                    restarted_s = 0.0 if group in resumption.frozen else restart_s(view, node, resumption, group)
+                    one.end("online", resumed_s + restarted_s)
+                    made.unsettled_groups.remove(group)
+        self._open[made.id] = made
 
     def _better_proof(self, view: ClusterView, record: MemberRecord, now_s: float) -> None:
         for known in self._open.values():
-            if known.cause == "node_lost" and known.node == record.node:
+            if record.node in known.lost:
                 name = node_name(view, record.node)
                 known.timeline.add(now_s, name, "proved", proof=proof_sentence(record.proof))
 
@@ -259,7 +324,8 @@ class IncidentRecorder:
             if affected_group.done:
                 known.unsettled_groups.discard(group)
         overdue = now_s >= known.began_s + MAX_OPEN_S
-        if known.unsettled_groups and not overdue:
+        awaits_nodes = now_s < known.waits_until_s and not view.authority.up().keys() <= {*known.lost, *known.resumed}
+        if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]
         self.ended[known.id] = known.record(view, now_s, wall_s)

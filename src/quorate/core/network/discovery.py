@@ -129,6 +129,7 @@ def settings_of(cluster: ClusterSpec) -> HeartbeatSettings:
             "cross_site": cluster.cross_site_threshold,
         },
         cluster.lease_ms,
+        cluster.settled_profile,
     )
 
 

@@ -17,6 +17,9 @@ settable: Final = partial(property_of, ClusterSpec)
 # fmt: off
 CLUSTER_PROPERTIES: Final = (
     DESCRIPTION,
+    settable("profile", "", "set of timings for heartbeats, leases and the database"),
+    settable("lease_ms", "", "how long a node may run resources without news from the others; 0: value of the profile",
+        0, 120_000, "ms"),
     settable("add_evict_delay_s", "AddEvictDelay", "time after an eviction in which no machine can join", 0, 600, "s"),
     settable("quarantine_threshold", "QuarantineThreshold",
         "failures within an hour after which a node is in quarantine; 0: never", 0, NEVER_MS),
@@ -92,7 +95,6 @@ CLUSTER: Final = PropertyClass(
     (
         ID,
         NAME,
-        shown("profile", "", "profile of timings, chosen when the cluster was created"),
         shown("functional_level", "ClusterFunctionalLevel", "to raise it, use quorate cluster upgrade-level"),
         shown("max_number_of_nodes", "MaxNumberOfNodes", "largest number of nodes in the cluster"),
         shown("quorum_type", "QuorumType", "to change it, use quorate quorum set"),

@@ -309,6 +309,16 @@ PROBLEMS: Final[Messages] = {
         cause="The hours of failback windows are in the time zone of the cluster.",
         remedy="use a name from `timedatectl list-timezones`, such as Europe/Berlin, or install the package tzdata",
     ),
+    "lease_too_short": Message(
+        "a lease of {value} ms is too short for profile {profile}",
+        cause="The lease must outlast several elections of the database. Otherwise healthy resources would stop.",
+        remedy="set lease_ms to at least {least_ms}, or to 0 for the lease of the profile",
+    ),
+    "takeover_changes": Message(
+        "the takeover of a lost node's groups then takes up to {new} s instead of {former} s",
+        cause="Other nodes wait for the end of the lease of a lost node. The change stops and moves no group.",
+        remedy="see the timings in force: quorate cluster status",
+    ),
     "timings_impossible": Message(
         "profile {profile} does not allow a heartbeat every {heartbeat_ms} ms and a suspicion after {suspicion_ms} ms",
         cause="A lost node must be suspected before leases expire. Otherwise a short network failure would stop "

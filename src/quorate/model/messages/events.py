@@ -151,6 +151,15 @@ EVENTS: Final[Messages] = {
         "{name!n} is stopping",
         cause="Somebody requested that the service of the node ends. First, all groups leave the node.",
     ),
+    "node_suspended": Message(
+        "{name!n} has no lease, and has suspended {frozen}",
+        cause="The node cannot know if other nodes take over its groups. It has frozen the groups that allow it, and "
+        "ended the others. Only the node itself, and nodes that hear it, show this event.",
+    ),
+    "node_suspension_ended": Message(
+        "{name!n} is not suspended any more",
+        cause="The node has a lease again and its groups go on, or it has killed them. An incident will say which.",
+    ),
     "node_up": Message("{name!n} is up", cause="The node was admitted to the cluster, and can take groups."),
     "quarantine_cleared": Message(
         "{name!n} is not in quarantine any more",
@@ -246,10 +255,17 @@ STEPS: Final[Messages] = {
         "certainly runs nothing any more: {proof}",
         cause="Groups that wait for this proof (`required_proof`) can start on other nodes now.",
     ),
+    "resumes": Message(
+        "has a lease again, and lets {frozen} go on", cause="No other node had taken over the groups of the node."
+    ),
     "silent": Message("sends its last heartbeat", cause="The incident began with the last heartbeat of the lost node."),
     "stopped": Message(
         "group {group} has stopped",
         cause="The group has stopped on its former owner, and can start on its next owner now.",
+    ),
+    "suspends": Message(
+        "has no lease any more, and suspends its groups",
+        cause="The node freezes the groups that allow it, and ends the others.",
     ),
     "suspects": Message(
         "suspects {suspect!n:NODE}",

@@ -23,7 +23,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "database_silent_and_lease_over": Message(
         "the database has not answered this node for {age} s, so everything that the node shows is "
-        "outdated. The lease of the node has expired: the node has stopped its resources, until the database "
+        "outdated. The lease of the node has expired: the node runs no resources until the database "
         "answers again",
         cause="Without a lease, the node cannot know if other nodes have already taken its groups.",
         remedy="{steps:start the other voters, or repair the network to them}",
@@ -87,6 +87,30 @@ PROBLEMS: Final[Messages] = {
         "group {group} should be online, but has failed{why:[: REASON]}{retry:[. The next try is at TIME]}",
         cause="A resource of the group has failed and has no restarts left, or the owner of the group was lost.",
         remedy="see why the group failed: quorate explain group {group!q}",
+    ),
+    "group_suspended": Message(
+        "group {group} is suspended, because {node!n} has no lease",
+        cause="The programs of the group are frozen, and its addresses are removed. The group goes on as soon as its "
+        "node has a lease again. It is killed if another node has taken it over, or after its `suspend_limit_s`.",
+        remedy="repair the networks, or start the other nodes",
+    ),
+    "lease_short_for_silences": Message(
+        "{node!n} heard no other node for up to {longest} s, {times} in the last 30 days; with a lease of {lease} s no "
+        "group would have restarted",
+        cause="Groups that cannot be suspended end with the lease of their node.",
+        remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
+    ),
+    "lease_short_for_stalls": Message(
+        "{node!n} stood still for up to {longest} s, {times} in the last 30 days; with a lease of {lease} s no group "
+        "would have moved",
+        cause="Snapshots, live migrations and swapping stop a machine. Other nodes take its groups after its lease.",
+        remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
+    ),
+    "member_timings_wait": Message(
+        "the database member of {node!n} still runs with the timings of the former profile",
+        cause="A member takes new timings when it starts. The cluster restarts a member only if the others have a "
+        "majority without it. Until then, the lease does not become shorter.",
+        remedy="when it suits you: quorate node restart {node!q}",
     ),
     "group_not_online": Message(
         "group {group} should be online, but is {state}{why:[: REASON]}",

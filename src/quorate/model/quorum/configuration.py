@@ -40,6 +40,9 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
     path: str = ""
     """The path of the quorum storage or of the light witness's record, the same for every node. For a witness host,
     `address:port`."""
+    profile: str = "default"
+    """The profile of the cluster when the storage was set. The claim of a storage keeps these timings: two nodes with
+    different ones could both run its member, and they cannot ask the database."""
     votes: int = 0
     """The number of votes of the quorum resource."""
     vote_pending: bool = False

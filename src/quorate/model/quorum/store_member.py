@@ -46,6 +46,8 @@ class MemberFact(Value, frozen=True, kw_only=True):
     which is right."""
     slow_ms: int = 0
     """How long the disk takes to make a write durable, if that is too long. 0 means that the disk is fast enough."""
+    election_ms: int = 0
+    """The election timeout with which the member runs, if the profile has changed. Otherwise 0."""
     full_disks: tuple[FullDisk, ...] = ()
     """The nearly full disks of the node. A node without a member reports them, too."""
     failed_tasks: dict[str, str] = {}

@@ -33,7 +33,7 @@ CHANGING_STATES: Final[frozenset[ResourceState]] = frozenset({"starting", "stopp
 StopFailureAction = Literal["hold", "end", "fence"]
 AlreadyRunningAction = Literal["adopt", "restart", "fail"]
 EmbeddedFailureAction = Literal["none", "log", "recover"]
-GroupState = Literal["online", "offline", "on_hold", "starting", "stopping", "partly_online", "failed"]
+GroupState = Literal["online", "offline", "on_hold", "starting", "stopping", "partly_online", "suspended", "failed"]
 Phase = Literal["run", "stop", "hold", "choose"]
 """What the owner does with a group. *hold*: the owner keeps the group, but runs nothing of it until a reason for the
 hold has changed. *choose*: nothing of the group runs, until the replicas have reported which of them may be primary."""

@@ -20,7 +20,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
 from quorate.core.authority.authority_view import Known
-from quorate.core.authority.timings import Timings
+from quorate.core.authority.timings import PROFILES, Timings
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.files.paths import flush_folder
 from quorate.model import keys
@@ -135,7 +135,6 @@ class LocalMember:
         self._store = context.store
         self._file_paths = context.file_paths
         self._identity = context.identity
-        self._timings = context.timings
         self._etcd_client = context.etcd_client
         self._binary = etcd_binary(context.settings.etcd)
         self._may_vote = may_vote
@@ -184,7 +183,7 @@ class LocalMember:
             self.data_dir,
             initial,
             cluster=self._identity.cluster_id,
-            timings=self._timings,
+            timings=PROFILES[self._context.replica.cluster.profile],
             tls=MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem"),
             new=new,
         )

@@ -13,6 +13,7 @@ hears another node.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -21,6 +22,7 @@ from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.quorum.member_age import LogAhead, OlderLog
 from quorate.core.quorum.member_health import MemberHealth, compare_data, durations, line_with_cause, port_words
+from quorate.core.quorum.member_timings import is_changing, wanted_election_ms
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberFact
@@ -211,6 +213,7 @@ class MemberHealthTask:
             age=self._disk_age() if fails else "",
             data_difference="" if fails else self._disagrees,
             slow_ms=0 if fails else self._health.slow_ms,
+            election_ms=self._election_ms(known.record.election_ms if known is not None else 0),
             full_disks=self._full_disks(),
             failed_tasks=self._context.supervisor.failures(),
         )
@@ -229,10 +232,26 @@ class MemberHealthTask:
             )
         await self._store.commit(guards, [Put(key, encode(fact))])
 
+    def _election_ms(self, reported_ms: int) -> int:
+        """Return the member's election timeout for the report. The next member restarts only when this one works."""
+        if not self._answers:
+            return reported_ms
+        found_ms = election_ms_of(self._pid)
+        return found_ms if is_changing(self._view) or found_ms != wanted_election_ms(self._view) else 0
+
     def _disk_age(self) -> DiskAge:
         if isinstance(self._age.stopped, OlderLog):
             return "older"
         return "ahead" if isinstance(self._age.stopped, LogAhead) or self._has_read_more() else ""
+
+
+def election_ms_of(pid: int) -> int:
+    """Return the election timeout on the command line of a member; 0 if it does not run."""
+    try:
+        found = re.search(rb"--election-timeout=(\d+)", Path(f"/proc/{pid}/cmdline").read_bytes())
+    except OSError:
+        return 0
+    return int(found[1]) if found else 0
 
 
 def _age_s(pid: int, now: float) -> float:

@@ -17,6 +17,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
+from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import ControlMode, wanted_mode
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
@@ -245,7 +246,7 @@ class QuorumResourceTask:
             path=spec.path,
             cluster=self._context.identity.cluster_id,
             node=own.node,
-            profile=self._context.replica.cluster.profile,
+            profile=spec.profile,
             member=spec.member,
             may_create=may_create,
             known=bool(spec.member or spec.votes),
@@ -256,7 +257,7 @@ class QuorumResourceTask:
         )
 
     def _argv(self, own: NodeSpec, spec: QuorumSpec) -> tuple[str, ...]:
-        pki, timings = self._context.file_paths.pki, self._context.timings
+        pki, timings = self._context.file_paths.pki, PROFILES[self._context.replica.cluster.profile]
         peer = f"{own.fabric_address}:{own.quorum_peer_port}"
         listed = tuple(
             (m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://"))

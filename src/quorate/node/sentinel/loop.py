@@ -136,6 +136,8 @@ class SentinelLoop:
         self._acknowledged_at: dict[int, float] = {}
         """For each peer, when this node sent the newest heartbeat that the peer has acknowledged."""
         self._ticked_at = now
+        self._stall = 0.0, 0.0
+        """The end and the length of the last long time in which this process did not run."""
         self._silent: frozenset[Peer] = frozenset()
         self._reported_at = 0.0
         """When the service got the last report."""
@@ -343,6 +345,8 @@ class SentinelLoop:
             self._use(*self._wanted_timings, now)
         if now - self._ticked_at > STALLED_BEATS * self._quickest_s:
             self.links.stalled(now - self._ticked_at, now)
+        if now - self._ticked_at > self.lease.times.lease_s / 2 + self._quickest_s:
+            self._stall = now, now - self._ticked_at
         self._ticked_at = now
         released = self.lease.released_epoch
         effects = self.lease.tick(now)
@@ -454,6 +458,8 @@ class SentinelLoop:
                 watchdog_s=self.watchdog_s,
                 order=lease.order if with_order else None,
                 lapsed_at=lease.lapsed_at,
+                stalled_at=self._stall[0],
+                stalled_s=self._stall[1],
                 suspended=None if lease.suspension is None else tuple(sorted(lease.suspension.groups)),
             )
         )

@@ -7,12 +7,12 @@ must never act for one node.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 from quorate.core.authority.messages import Report
 from quorate.core.network.paths import has_healed
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, replace
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.log import log
@@ -72,6 +72,8 @@ class SentinelMessages(LocalValue):
     shutdown: Shutdown
     member_health: MemberHealthTask
     upgrade: UpgradeTask
+    states_changed: Callable[[], None]
+    """Tells the readers of the API that states have changed without a change of the database."""
 
     async def receive(self, connection: SentinelConnection) -> None:
         """Receive the sentinel's messages until the connection breaks, and then end the service.
@@ -88,7 +90,9 @@ class SentinelMessages(LocalValue):
                     self.run_loop.spawn(self.shutdown.run())
                 case channel.StateCopied():
                     self.upgrade.answered(message)
-                case channel.Processes(running=running, request=request):
+                case channel.Processes(running=running, request=request, cannot_suspend=why):
+                    membership = self.context.membership
+                    membership.software = replace(membership.software, cannot_suspend=why)
                     self.upgrade.replaced(request)
                     self.context.processes = running
                     self.member_health.process(running.get("etcd", 0))
@@ -104,7 +108,11 @@ class SentinelMessages(LocalValue):
     def _reported(self, report: Report) -> None:
         context = self.context
         context.report = report
+        before = context.view.suspended_nodes, context.view.suspended_groups
         self.decisions.report(report)
+        if before != (context.view.suspended_nodes, context.view.suspended_groups):
+            with context.supervisor.contained("events"):
+                self.states_changed()
         self.peers.heard_changed()
         if report.lease_until:
             context.measurements.lease_left_s.note(max(0.0, report.lease_until - report.now), report.now)

@@ -20,6 +20,7 @@ from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import LocalMember
+from quorate.node.etcd.member_timings import MemberTimingsTask
 from quorate.node.etcd.voters import VoterTask
 from quorate.node.log import LibraryLog, log
 from quorate.node.quorum.light_witness import LightWitnessTask
@@ -141,6 +142,7 @@ class Service:
             shutdown=shutdown,
             member_health=self._background.member_health,
             upgrade=self._background.upgrade,
+            states_changed=lambda: self._api.changed(None),
         )
         self._peers.use_endpoints()
 
@@ -170,6 +172,7 @@ class Service:
                 run_loop.spawn(work, name)
             run_loop.supervise("link wait", self._links.run)
             run_loop.supervise("member", self._member.run)
+            run_loop.supervise("member timings", MemberTimingsTask(self.context, self._member).run)
             run_loop.supervise("votes", self._votes.run)
             self._background.start()
             self._api.start()

@@ -8,12 +8,14 @@ time.
 
 from __future__ import annotations
 
+import contextlib
 import datetime as dt
 import hashlib
 import ipaddress
 import uuid
 from collections.abc import Mapping
-from typing import Final
+from pathlib import Path
+from typing import Final, cast
 
 from quorate.adapters import pki
 from quorate.adapters.profiles import Profile, save_profile
@@ -26,7 +28,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.common_properties.cluster import ADDRESS
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Put
 from quorate.model.resources.properties import check_value
@@ -49,6 +51,9 @@ FABRIC_SPACE: Final = ipaddress.IPv4Network("100.64.0.0/10")
 Networks of a site do not use it.
 """
 AUTHOR: Final = "cluster create"
+
+VIRTUAL_LEASE_S: Final = 5
+"""The lease that is recommended on virtual machines, in seconds. It outlasts most snapshots and live migrations."""
 
 
 class SetupOptions(LocalValue):
@@ -170,7 +175,8 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
     cluster = ClusterSpec(
         name=options.name,
         id=cluster_id,
-        profile=options.profile,
+        profile=cast("ProfileName", options.profile),
+        settled_profile=options.profile,
         networks={network: str(interface.network) for network, interface in interfaces.items()},
         client_networks={n: str(i.network) for n, i in everything.items() if n not in interfaces},
         fabric_prefix=prefix,
@@ -283,3 +289,13 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
     )
     change = change_address(view, address, change_context)
     return {write.key: write.value for write in change.writes if isinstance(write, Put)}
+
+
+def is_virtual_machine(processors: Path = Path("/proc/cpuinfo"), firmware: Path = Path("/sys/class/dmi/id")) -> bool:
+    """Return True if the processor or the firmware of this machine names a hypervisor."""
+    with contextlib.suppress(OSError):
+        if "hypervisor" in processors.read_text().split():
+            return True
+        product = (firmware / "product_name").read_text().casefold()  # only x86 processors have the flag
+        return any(word in product for word in ("virtual", "kvm", "qemu", "vmware", "compute engine"))
+    return False

@@ -50,7 +50,7 @@ from quorate.core.quorum.witness_host import (
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import Damaged, decode, encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import MEMBER_NAME
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessKeysRequest, WitnessRecord, WitnessStatus
@@ -347,15 +347,19 @@ class WitnessedCluster:
         return answer.under_way
 
     async def _learn(self, own: EtcdClient) -> None:
-        prefix = key_prefix(self._record.cluster_id) + keys.SPEC_NODE
-        request = RangeRequest(key=prefix.encode(), range_end=range_end(prefix), serializable=True)
+        """Keep the addresses of the nodes, and the profile for the next start of the member."""
+        prefix = key_prefix(self._record.cluster_id)
+        of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()
+        request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)
         try:
             answer = await own.range(request, timeout_s=CHECK_INTERVAL_S)
             nodes = tuple(witnessed_node(decode(found.value, NodeSpec, found.key.decode())) for found in answer.kvs)
+            answer = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
+            profile = next((decode(found.value, ClusterSpec).profile for found in answer.kvs), self._record.profile)
         except (EtcdError, Damaged):
             return  # no member runs on this machine now, or the member has no data yet
-        if nodes and nodes != self._record.nodes:
-            self._record = replace(self._record, nodes=nodes)
+        if nodes and (nodes, profile) != (self._record.nodes, self._record.profile):
+            self._record = replace(self._record, nodes=nodes, profile=profile)
             with contextlib.suppress(OSError):
                 await in_thread(self._folder.write_record, self._record)
 

@@ -209,7 +209,9 @@ def _column(
         )
         for group in sorted(shown, key=lambda one: one.name)
     )
-    return NodeColumn(node.name, "old" if summary.is_old else sign, words, False, len(here), placed)
+    return NodeColumn(
+        node.name, "old" if summary.is_old and node.state != "suspended" else sign, words, False, len(here), placed
+    )
 
 
 def _loss_rows(summary: ClusterSummary) -> list[LossRow]:

@@ -21,20 +21,21 @@ from quorate.core.failover.replica_answers import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogClocks
 from quorate.core.group_run import BringOnline, GroupRun
 from quorate.core.group_run.start_order import StartOrder
+from quorate.core.incidents.lapses import OwnLapses
 from quorate.core.membership.admission_rules import barred
 from quorate.core.membership.expulsion_limit import left
 from quorate.core.membership.quarantine import failure_count_transaction
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
-from quorate.core.suspend_limits import OwnLimits
+from quorate.core.suspend_limits import OwnLimits, note_suspended
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
-from quorate.node.service.decisions.node_facts import paths_fact, software_fact, watchdog_fact
+from quorate.node.service.decisions.node_facts import lapses_fact, paths_fact, software_fact, watchdog_fact
 from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
 
 QUIET_STEP_S: Final = 1.0
@@ -71,6 +72,7 @@ class ServiceDecisions:
         self._resets = WatchdogClocks()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
+        self._own_lapses = OwnLapses(node, self.view)
         self._own_limits = OwnLimits(node, self.view)
         self.sentinel_report: Report | None = None
         self.paths: tuple[PathState, ...] = ()
@@ -103,6 +105,8 @@ class ServiceDecisions:
             self.view.touched_all = True
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation is older than this service, so *stopping* was meant for it
+        self._own_lapses.note(report, self._wall_s())
+        note_suspended(self.view, self.node, report)
         self.sentinel_report = report
 
     def paths_measured(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
@@ -269,7 +273,7 @@ class ServiceDecisions:
             return
         busy = frozenset(request.purpose for request in self._requests.values())
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
-        self._write_own_facts(report, busy)
+        self._write_own_facts(report, busy, now)
         self.view.authority.barred = barred(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
         self.membership.wall_s = self._wall_s()
@@ -305,6 +309,8 @@ class ServiceDecisions:
         if self._coordinator.next_check_s is not None:
             deadlines.append(now + max(0.0, self._coordinator.next_check_s - self._wall_s()))
         deadlines += [due for due in (step.deadline, self._next_reset_at) if due is not None]
+        if (report_at := self._own_lapses.due_at) is not None and report_at > now:
+            deadlines.append(report_at)
         self._due = now if self._repeat_step else min(deadlines, default=None)
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
@@ -369,8 +375,8 @@ class ServiceDecisions:
         if writes and purposes.RecordResets() not in busy:
             self._ask(CommitRequest(purposes.RecordResets(), guards, writes))
 
-    def _write_own_facts(self, report: Report, busy: frozenset[purposes.Purpose]) -> None:
-        """Write this node's own facts: its software, its watchdog and its paths (rule 14: only while it is up)."""
+    def _write_own_facts(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
+        """Write this node's own facts: software, watchdog, lapses and paths (rule 14: only while it is up)."""
         if not self.is_up:
             return
         incarnation = self.membership.incarnation
@@ -383,6 +389,7 @@ class ServiceDecisions:
         for request in (
             software_fact(self.view, self.node, self.membership.software),
             watchdog_fact(self.view, self.node, incarnation, armed_s),
+            lapses_fact(self.view, self.node, self._own_lapses.fact(now, self._wall_s())),
             paths,
         ):
             if request is not None and request.purpose not in busy:

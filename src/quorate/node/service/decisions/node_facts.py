@@ -1,4 +1,4 @@
-"""Write what a node reports about itself: its software, its watchdog, and which nodes it hears.
+"""Write what a node reports about itself: its software, its watchdog, its lapses, and which nodes it hears.
 
 A fact that is already in the database is not written again. A fact is written only if the node is up in this
 incarnation (design §4 rule 14) and the former fact has not changed.
@@ -15,6 +15,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.base import Value, encode
+from quorate.model.lapses import LapsesFact
 from quorate.model.membership import WatchdogFact
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.model.topology import PathsFact
@@ -30,6 +31,11 @@ def watchdog_fact(view: ClusterView, node: int, incarnation: str, armed_s: float
     """Report that this incarnation has a watchdog, as soon as it is armed."""
     ours = WatchdogFact(incarnation=incarnation, timeout_s=armed_s)
     return _fact(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
+
+
+def lapses_fact(view: ClusterView, node: int, ours: LapsesFact | None) -> CommitRequest | None:
+    """Report a suspension or a stall of this node."""
+    return _fact(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
 def paths_fact(
@@ -71,7 +77,7 @@ def _fact(
     view: ClusterView,
     node: int,
     kind: keys.FactKind,
-    known: Known[Software] | Known[WatchdogFact] | Known[PathsFact] | None,
+    known: Known[Software] | Known[WatchdogFact] | Known[PathsFact] | Known[LapsesFact] | None,
     ours: Value,
 ) -> CommitRequest | None:
     """Return the request that writes a fact; None if the fact is in the database already."""

@@ -1,0 +1,158 @@
+"""Find out what a node reports about its own suspensions and stalls, and what the reports of nodes mean.
+
+`model.lapses` defines the reports. A reader takes only durations from them, and places these on its own clock.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.core.authority.messages import Report
+from quorate.core.cluster_view import ClusterView
+from quorate.core.network.discovery import timings_of
+from quorate.model.base import MutableState, replace
+from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesFact, Pause, Resumption
+from quorate.model.resources.workload import wants_online
+
+REPORT_DELAY_S: Final = 0.5
+"""Seconds from a resumption until its report. Until then, the node has reported the groups that must start again."""
+
+
+class _Suspension(MutableState):
+    """What this node has seen of its last suspension. Times are seconds since boot."""
+
+    incarnation: str
+    since: float
+    last_heard_at: float
+    """When the last heartbeat before the suspension arrived; 0.0 if this node still heard another one."""
+    boots: frozenset[str]
+    """The boots of the nodes that were silent. A node that comes back after a reboot had not been cut off."""
+    frozen: tuple[str, ...] = ()
+    heard_again_at: float = 0.0
+    resumed_at: float = 0.0
+    resumption: Resumption | None = None
+
+
+class OwnLapses:
+    """Follows the reports of this node's sentinel, and makes the fact about its suspensions and stalls."""
+
+    def __init__(self, node: int, view: ClusterView) -> None:
+        self._node, self._view = node, view
+        self._last: _Suspension | None = None
+        self._pauses: list[Pause] = []
+        """The pauses that the database does not have yet."""
+        self._stalled_at: float | None = None
+
+    def note(self, report: Report, wall_s: float) -> None:
+        """Take a report of the sentinel."""
+        if self._stalled_at is not None and report.stalled_at > self._stalled_at:
+            self._pauses.append(Pause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
+        self._stalled_at = report.stalled_at
+        if report.suspended is not None and (self._last is None or self._last.since != report.lapsed_at):
+            is_alone = all(one.silent for one in report.heard)
+            last_heard_at = max((one.at for one in report.heard), default=0.0) if is_alone else 0.0
+            boots = frozenset(one.boot_id for one in report.heard)
+            self._last = _Suspension(report.incarnation, report.lapsed_at, last_heard_at, boots)
+        last = self._last
+        if last is None or last.resumption is not None:
+            return
+        if not last.heard_again_at and any(not one.silent and one.boot_id in last.boots for one in report.heard):
+            last.heard_again_at = report.now
+        if report.suspended is not None:
+            last.frozen = report.suspended
+        elif report.incarnation != last.incarnation or report.lease_until <= last.since:
+            self._last = None  # the incarnation has ended, which its member record will say
+        elif not last.resumed_at:
+            last.resumed_at = report.now
+
+    @property
+    def due_at(self) -> float | None:
+        """When `fact` must be called next; None if nothing waits for a report."""
+        last = self._last
+        return last.resumed_at + REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
+
+    def fact(self, now: float, wall_s: float) -> LapsesFact | None:
+        """Return the fact that this node must write; None if the database has everything."""
+        known = self._view.lapses.get(self._node)
+        written, last = known.record if known is not None else LapsesFact(), self._last
+        if last is not None and (due_at := self.due_at) is not None and now >= due_at:
+            made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
+            if made.silent_ms and made.killed:
+                self._pauses.append(Pause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
+        resumption = written.resumption
+        if last is not None and last.resumption is not None:
+            if resumption is not None and resumption.at_s == last.resumption.at_s:
+                self._last = None
+            else:
+                resumption = replace(last.resumption, ago_ms=_ms(now - last.resumed_at))
+        if not self._pauses and resumption == written.resumption:
+            return None
+        recent = (one for one in {*written.pauses, *self._pauses} if one.at_s > wall_s - PAUSES_KEPT_S)
+        pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:PAUSES_KEPT])
+        self._pauses = [one for one in self._pauses if one in pauses and one not in written.pauses]
+        return LapsesFact(resumption=resumption, pauses=pauses)
+
+    def _resumption(self, last: _Suspension, at_s: float) -> Resumption:
+        view, was_silence = self._view, bool(last.last_heard_at and last.heard_again_at)
+        owned = sorted(
+            group
+            for group, known in view.assignments.items()
+            if (known.record.owner, known.record.incarnation) == (self._node, last.incarnation)
+            and known.record.phase in {"run", "stop"}
+            and view.resources_of.get(group)
+            and wants_online(view.intent(group))
+        )
+        return Resumption(
+            at_s=round(at_s, 3),
+            ago_ms=0,
+            suspended_ms=_ms(last.resumed_at - last.since),
+            unheard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence else 0,
+            silent_ms=_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
+            frozen=tuple(group for group in owned if group in last.frozen),
+            killed=tuple(group for group in owned if group not in last.frozen),
+        )
+
+
+class NewResumptions:
+    """Finds the resumptions that nodes have reported since the last call. The first call finds none."""
+
+    def __init__(self) -> None:
+        self._seen: dict[int, float] | None = None
+
+    def take(self, view: ClusterView) -> list[tuple[int, Resumption]]:
+        """Return each new resumption with its node."""
+        found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
+        seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
+        return (
+            [] if seen is None else [(node, one) for node, one in sorted(found.items()) if seen.get(node) != one.at_s]
+        )
+
+
+def interrupted_s(view: ClusterView, resumption: Resumption) -> float:
+    """Return how long clients missed the frozen groups, in seconds.
+
+    Clients notice a silence from its beginning, unless they have a network of their own.
+    """
+    has_own = any(known.record.role == "client" for known in view.networks.values())
+    return max(resumption.suspended_ms, 0 if has_own else resumption.unheard_ms) / 1000
+
+
+def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
+    """Return how long after the resumption a killed group has reached its present state, by the clock of its node."""
+    known = view.facts.get((node, group))
+    times = (one.changed_at_s for one in known.record.resources.values()) if known is not None else ()
+    return min(max(0.0, max(times, default=0.0) - resumption.at_s), resumption.ago_ms / 1000)
+
+
+def served_on_s(view: ClusterView, node: int) -> float:
+    """Return how long a lost node has served its clients after its last heartbeat, as far as the cluster knows.
+
+    A drill that isolates a node leaves its clients alone, so the node works until the end of its lease.
+    """
+    drills = (known.record for known in view.drills.values())
+    is_isolated = any((one.node, one.kind, one.state) == (node, "isolate", "running") for one in drills)
+    return timings_of(view.cluster_spec).lease_s if is_isolated else 0.0
+
+
+def _ms(seconds: float) -> int:
+    return round(1000 * seconds)

@@ -1,0 +1,58 @@
+"""Decide when the members of the database take the timings of another profile (design §4 rule 17).
+
+etcd reads its timings only when it starts. So the members restart one at a time, and never if that costs the majority.
+Until `settled_profile` follows, the cluster uses the longer lease and the quicker heartbeats of both profiles.
+"""
+
+from __future__ import annotations
+
+from quorate.core.authority.step_context import times_of
+from quorate.core.authority.timings import PROFILES
+from quorate.core.cluster_view import ClusterView
+from quorate.core.network.discovery import timings_of
+from quorate.core.quorum.votes import has_majority
+
+
+def wanted_election_ms(view: ClusterView) -> int:
+    """Return the election timeout with which each member should run."""
+    return round(1000 * PROFILES[view.cluster_spec.profile].store_election_s)
+
+
+def is_changing(view: ClusterView) -> bool:
+    """Return True if the profile was changed, and the members may still need the longer lease."""
+    return view.cluster_spec.settled_profile not in {"", view.cluster_spec.profile}
+
+
+def outdated_members(view: ClusterView) -> list[int]:
+    """Return the nodes that are up and whose members run with the timings of another profile, in order."""
+    return [node for node, found_ms in _elections_ms(view).items() if found_ms not in {0, wanted_election_ms(view)}]
+
+
+def can_spare(view: ClusterView, node: int) -> bool:
+    """Return True if the members that work have a majority without the member of this node."""
+    failing = {one for one in view.authority.up() if (fact := view.store_member_fact(one)) is not None and fact.fails}
+    return not view.authority.pending_voters and has_majority(
+        view.authority.voters, view.voters_up() - failing - {node}
+    )
+
+
+def must_restart(view: ClusterView, node: int) -> bool:
+    """Return True if it is the turn of this node's member to restart."""
+    all_known = not is_changing(view) or all(_elections_ms(view).values())
+    return outdated_members(view)[:1] == [node] and all_known and _have_lease(view) and can_spare(view, node)
+
+
+def is_settled(view: ClusterView) -> bool:
+    """Return True if no member needs a longer lease than the new profile has, and no node still has a shorter one."""
+    return _have_lease(view) and all(0 < found <= wanted_election_ms(view) for found in _elections_ms(view).values())
+
+
+def _have_lease(view: ClusterView) -> bool:
+    wanted = timings_of(view.cluster_spec).lease_times
+    return all(times_of(known.record, wanted).covers(wanted) for known in view.authority.up().values())
+
+
+def _elections_ms(view: ClusterView) -> dict[int, int]:
+    """Return the election timeout that each voter that is up reports; 0 if it reports none."""
+    facts = {node: view.store_member_fact(node) for node in sorted(view.authority.voters & view.authority.up().keys())}
+    return {node: fact.election_ms if fact is not None else 0 for node, fact in facts.items()}

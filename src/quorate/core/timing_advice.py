@@ -1,0 +1,61 @@
+"""Say how long a takeover can take, and when the lease is too short for the pauses that nodes have measured."""
+
+from __future__ import annotations
+
+import math
+from typing import Any, Final
+
+from quorate.core.authority.timings import LONGEST_LEASE_S, PROFILES, Timings
+from quorate.core.cluster_view import ClusterView
+from quorate.core.quorum.votes import has_majority
+from quorate.core.reasons import node_name
+from quorate.model.lapses import PAUSES_KEPT_S
+from quorate.model.problems import Problem, warning
+from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.shown_text import counted
+
+MEMBER_START_S: Final = 1.5
+"""The time that a takeover allows for the start of another member of the database, in seconds."""
+RESERVE: Final = 1.5
+"""A recommended lease is so many times as long as the longest pause."""
+
+
+def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
+    """Return the longest time from the loss of any node until its groups may start elsewhere, in seconds.
+
+    With two nodes, the database may need a new member first: the one of the quorum storage, or a temporary one beside a
+    light witness. A file server can keep the lock of a lost holder for longer, which no node knows.
+    """
+    spec, voters = view.quorum_spec, view.authority.voters
+    nodes = voters - {QUORUM_VOTER}
+    if len(nodes) < 2 or has_majority(voters, nodes - {min(nodes)}) or spec.kind in {"", "witness"}:
+        return timings.takeover_bound_s
+    if spec.model == "light_witness":
+        found_s = timings.suspicion_s + 2 * timings.store_election_s
+    else:
+        found_s = PROFILES[spec.profile].declaration_wait_s
+    return found_s + MEMBER_START_S + timings.takeover_bound_s
+
+
+def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:
+    """Return a warning for each node that has recently stood still, or heard nobody, for longer than its lease."""
+    found: list[Problem] = []
+    for node in sorted(view.lapses.keys() & view.nodes.keys()):
+        for kind, code in (("stall", "lease_short_for_stalls"), ("silence", "lease_short_for_silences")):
+            lengths_s = [
+                one.length_ms / 1000
+                for one in view.lapses[node].record.pauses
+                if one.kind == kind and one.at_s > wall_s - PAUSES_KEPT_S
+                if timings.lease_s - timings.heartbeat_s < one.length_ms / 1000 <= LONGEST_LEASE_S / RESERVE
+            ]
+            if lengths_s:
+                name, lease_s = node_name(view, node), math.ceil(RESERVE * max(lengths_s))
+                times, longest = counted(len(lengths_s), "time"), f"{max(lengths_s):.1f}"
+                values: dict[str, Any] = {
+                    "longest": longest,
+                    "times": times,
+                    "lease": lease_s,
+                    "lease_ms": 1000 * lease_s,
+                }
+                found.append(warning(code, where=f"node.{name}", node=name, **values))
+    return found

@@ -1,0 +1,49 @@
+"""Defines what a node reports about the times in which it had no lease, or stood still (design §4 rule 15).
+
+People see these reports in incidents, in the availability of groups, and as advice. No decision uses them. Each
+duration is measured on the clock of the node that reports it.
+"""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+from quorate.model.base import Value
+
+PAUSES_KEPT: Final = 20
+PAUSES_KEPT_S: Final = 30 * 86_400.0
+
+
+class Resumption(Value, frozen=True, kw_only=True):
+    """A suspension after which the node went on in the same incarnation."""
+
+    at_s: float
+    """The wall time at which the node resumed. It also distinguishes the suspensions of one node."""
+    ago_ms: int
+    """The time from then until the node sent this report."""
+    suspended_ms: int
+    """The time from the end of the lease until the node resumed."""
+    unheard_ms: int = 0
+    """The time from the last heartbeat of another node until the node resumed; 0 if there was no silence."""
+    silent_ms: int = 0
+    """The time in which the node heard no other node; 0 if it heard one all the time, or if none came back."""
+    frozen: tuple[str, ...] = ()
+    """The ids of the groups of this node that went on."""
+    killed: tuple[str, ...] = ()
+    """The ids of the groups of this node that had to start again."""
+
+
+class Pause(Value, frozen=True, kw_only=True):
+    """A time in which a node stood still, or heard no other node."""
+
+    kind: Literal["stall", "silence"]
+    at_s: float
+    """The wall time of its end."""
+    length_ms: int
+
+
+class LapsesFact(Value, frozen=True, kw_only=True):
+    """The last suspension of a node, and its longest pauses within `PAUSES_KEPT_S`."""
+
+    resumption: Resumption | None = None
+    pauses: tuple[Pause, ...] = ()

@@ -1,0 +1,54 @@
+"""Restart this node's database member with the timings of another profile (`core.quorum.member_timings`)."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.core.quorum.member_timings import is_changing, is_settled, must_restart, wanted_election_ms
+from quorate.model import keys
+from quorate.model.base import encode, replace
+from quorate.model.records import Put, guard
+from quorate.node.context import NodeContext
+from quorate.node.etcd.member import LocalMember
+from quorate.node.etcd.member_health import election_ms_of
+from quorate.node.log import log
+from quorate.ports.store import StoreError
+from quorate.wire.sentinel_channel import RestartProcess
+
+CHECK_INTERVAL_S: Final = 1.0
+
+
+class MemberTimingsTask:
+    """Restarts this node's member in its turn. On the coordinator, it also records the end of the change."""
+
+    def __init__(self, context: NodeContext, member: LocalMember) -> None:
+        self._context, self._view, self._member = context, context.view, member
+
+    async def run(self) -> None:
+        """Check every second if something is due."""
+        while True:
+            await self._context.rest(CHECK_INTERVAL_S)
+            try:
+                await self.step()
+            except StoreError as problem:
+                log.retry("timings", detail=f"the new profile is not in force yet: {problem}")
+
+    async def step(self) -> None:
+        """Do what is due. Raises StoreError."""
+        context, view, known = self._context, self._view, self._view.cluster
+        if known is None or context.report is None or not context.is_up():
+            return
+        if must_restart(view, context.node) and not context.report.silent:
+            self._restart()
+        if is_changing(view) and is_settled(view) and context.leads():
+            settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
+            await context.store.commit([guard(keys.SPEC_CLUSTER, known)], [settled])
+
+    def _restart(self) -> None:
+        context = self._context
+        runs_with_ms = election_ms_of(context.processes.get("etcd", 0))
+        if runs_with_ms in {0, wanted_election_ms(self._view)}:
+            return  # the member has restarted, and its report will say so
+        if self._member.start_existing(context.own_spec(), context.nodes()):
+            log.info("timings", detail=f"the database member restarts for profile {self._view.cluster_spec.profile}")
+            context.send_to_sentinel(RestartProcess("etcd"))

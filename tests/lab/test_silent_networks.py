@@ -1,0 +1,147 @@
+"""Real nodes without a lease freeze their groups and let them go on; the lease changes while the groups run."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import pytest
+from real_nodes.process_watch import can_run
+from real_nodes.silences import listed, open_connection, processes, program_group, until_suspended
+from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
+
+from quorate.files.control_groups import folder_of_process, freeze
+from quorate.lab.backends import processes_by_role
+from quorate.lab.scenario import GROUP
+from quorate.node.etcd.member_health import election_ms_of
+from quorate.runtime.clock import boot_time_s
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd]
+NODES = ("node1", "node2", "node3")
+
+
+@pytest.fixture(scope="module")
+def cluster(three_machines: Cluster) -> Cluster:
+    return three_machines
+
+
+def server(cluster: Cluster) -> int:
+    return cluster.scenario.server_pid(cluster.lab.machine(PREFERRED_NODE))
+
+
+def incidents(cluster: Cluster) -> dict[str, str]:
+    return {one["id"]: one["sentence"] for one in listed(cluster, "node1", "incidents", "incident", "list")}
+
+
+def states(cluster: Cluster, node: str) -> dict[str, str]:
+    return {one["name"]: one["state"] for one in listed(cluster, node, "groups", "group", "list")}
+
+
+@pytest.mark.shows("promise 3")
+def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspension(cluster: Cluster) -> None:
+    with (
+        open_connection(cluster, PREFERRED_NODE) as send,
+        program_group(cluster, "strict", PREFERRED_NODE, "/bin/sleep 86390", "suspend_limit_s=0"),
+        under_watch(cluster),
+    ):
+        kept, strict, known = server(cluster), processes(cluster, PREFERRED_NODE, "86390"), incidents(cluster)
+        incarnations = {node: cluster.lease(node).incarnation_hash for node in NODES}
+        assert send("before")() == "before"
+        cluster.lab.silence(["a", "b"])
+        until_suspended(cluster, *NODES)
+        answer = send("during")  # the clients still reach the machine
+        assert not can_run(kept)
+        assert not processes(cluster, PREFERRED_NODE, "86390")
+        assert "10.77.9.100" not in cluster.execute(PREFERRED_NODE, "ip", "address")
+        shown = states(cluster, PREFERRED_NODE)
+        assert (shown[GROUP], shown["echo"], shown["strict"]) == ("suspended", "suspended", "offline")
+        assert "the group is suspended" in cluster.scenario.cli(PREFERRED_NODE, "explain", "group", GROUP)
+        cluster.lab.heal()
+        assert answer() == "during"
+        cluster.until_answering(PREFERRED_NODE)
+        assert server(cluster) == kept
+        until("strict starts again", lambda: processes(cluster, PREFERRED_NODE, "86390") not in ([], strict))
+        until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
+        (sentence,) = (text for own, text in incidents(cluster).items() if own not in known)
+        assert sentence.startswith("all networks were silent for ")
+        assert "2 groups were suspended and went on; group strict is online on node2" in sentence
+        assert {node: cluster.lease(node).incarnation_hash for node in NODES} == incarnations
+        for resource in listed(cluster, "node1", "resources", "resource", "list"):
+            if resource["group"] in {"echo", "strict"}:
+                assert (resource["restarts"], resource["last_failure"]) == (0, ""), "a suspension is no failure"
+
+
+@pytest.mark.soak
+def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_thaws(cluster: Cluster) -> None:
+    with program_group(cluster, "brief", PREFERRED_NODE, "/bin/sleep 86391", "suspend_limit_s=2"), under_watch(cluster):
+        kept = server(cluster)
+        cluster.lab.silence()
+        until("brief is killed", lambda: not processes(cluster, PREFERRED_NODE, "86391"))
+        assert server(cluster) == kept
+        hosts = folder_of_process(kept)
+        assert hosts is not None
+        freeze(hosts.parent, frozen=False)
+        cluster.until_ended(PREFERRED_NODE)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("role", ["sentinel", "host", "service"])
+def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cluster, role: str) -> None:
+    with under_watch(cluster):
+        kept = server(cluster)
+        cluster.lab.silence()
+        until_suspended(cluster, PREFERRED_NODE)
+        cluster.lab.kill(PREFERRED_NODE, [role])
+        if role != "service":
+            cluster.until_ended(PREFERRED_NODE)
+        cluster.restore()
+        assert (server(cluster) == kept) == (role == "service")
+
+
+@contextlib.contextmanager
+def with_setting(cluster: Cluster, name: str, value: str, former: str) -> Iterator[None]:
+    """Change the timings and change them back. The web server must keep its process, and each node its incarnation."""
+    with under_watch(cluster):
+        kept, began_s = server(cluster), boot_time_s()
+        incarnations = {node: cluster.lease(node).incarnation_hash for node in NODES}
+        cluster.scenario.cli(1, "cluster", "set", f"{name}={value}")
+        try:
+            yield
+        finally:
+            cluster.restore()
+            cluster.scenario.cli(1, "cluster", "set", f"{name}={former}")
+        until("the leases are short again", lambda: max(left_s(cluster)) <= cluster.timings.lease_s, 120.0)
+        assert (server(cluster), cluster.owners_since(began_s)) == (kept, [])
+        assert {node: cluster.lease(node).incarnation_hash for node in NODES} == incarnations
+
+
+def left_s(cluster: Cluster) -> list[float]:
+    return [cluster.lease(node).lease_until_s - boot_time_s() for node in NODES]
+
+
+@pytest.mark.parametrize(("lease_s", "still_s"), [(7, 3), pytest.param(35, 30, marks=pytest.mark.soak)])
+@pytest.mark.timeout(300)
+def test_node_that_stands_still_within_a_longer_lease_keeps_its_group(
+    cluster: Cluster, lease_s: int, still_s: int
+) -> None:
+    with with_setting(cluster, "lease_ms", str(1000 * lease_s), ""):
+        until("the leases are long", lambda: min(left_s(cluster)) > lease_s - 1)
+        began_s = cluster.lab.freeze(PREFERRED_NODE)
+        until("the node has stood still", lambda: boot_time_s() > began_s + still_s, 2 * still_s)
+        cluster.lab.unfreeze(PREFERRED_NODE)
+
+
+def elections_ms(cluster: Cluster) -> set[int]:
+    found = (processes_by_role(cluster.lab.backend.processes(cluster.lab.machine(node))) for node in NODES)
+    return {election_ms_of(pid) for roles in found for pid in roles.get("etcd", [0])}
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(300)
+def test_profile_changes_and_the_database_members_follow_while_clients_are_served(cluster: Cluster) -> None:
+    with with_setting(cluster, "profile", "wide", cluster.lab.plan.profile):
+        began_s = boot_time_s()
+        until("all members have the new timings", lambda: elections_ms(cluster) == {1000}, 90.0)
+        until("the heartbeats follow", lambda: cluster.read_json("node1", "cluster", "status")["heartbeat_ms"] == 500)
+        cluster.assert_no_interruption(began_s)
+    assert elections_ms(cluster) == {round(1000 * cluster.timings.store_election_s)}
