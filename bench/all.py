@@ -75,6 +75,8 @@ BENCHMARKS: Final = (
     Benchmark("outages", 30, BOTH, "--runs 3"),
     Benchmark("replicated_database", 20, BOTH, "--runs 3"),
     Benchmark("network_loss", profiles=("fast",), quick="--runs 2"),
+    Benchmark("silences", 15, ("default",), "--seconds 2,10 --programs 50"),
+    Benchmark("recorded", 15, ("default",)),
     Benchmark("two_nodes", 15, ("fast",), "--runs 2"),
     Benchmark("light_witness", 15, ("fast",), "--runs 1"),
     Benchmark("shares", 20, ("fast",), "--runs 2"),
@@ -82,6 +84,7 @@ BENCHMARKS: Final = (
     Benchmark("upgrade", 60, ("default",), "--count 3"),
     Benchmark("process_failures", 40, ("fast",), "--count 6"),
     Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50"),
+    Benchmark("pacemaker --silences 2,10,50", 15),
     Benchmark("keepalived", quick="--runs 2"),
     Benchmark("patroni", 30, ("default", "shortest"), "--runs 1"),
 )

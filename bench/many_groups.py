@@ -45,7 +45,7 @@ names = [str(number) for number in range(int(sys.argv[1]))]
 CREATE = f"""{SEND}
 changes = []
 for name in names:
-    group = dict(name="g" + name, preferred_owners=[f"node{{1 + int(name) % {NODES}}}"])
+    group = dict(name="g" + name, preferred_owners=[f"node{{1 + int(name) % nodes}}"])
     program = dict(command_line="/bin/sleep 86400", user="root")
     resource = dict(name="r" + name, group="g" + name, type="generic_application", properties=program)
     changes += [ChangeRequest(path="/v1/groups", body=group), ChangeRequest(path="/v1/resources", body=resource)]
@@ -116,10 +116,10 @@ def measure(scenario: Scenario, groups: int, profile: str, *, viewers: bool) -> 
     report(f"{name}: all assigned after that", 1000 * (max(assigned) - declaration_s), "ms", ASSIGNED_MS)
 
 
-def create(scenario: Scenario, groups: int) -> float:
-    """Create the groups on all nodes in turn. Return the seconds that this took."""
+def create(scenario: Scenario, groups: int, nodes: int = NODES) -> float:
+    """Create the groups on the first `nodes` nodes in turn. Return the seconds that this took."""
     began_s = boot_time_s()
-    run(scenario, CREATE, groups)
+    run(scenario, f"nodes = {nodes}{CREATE}", groups)
     return boot_time_s() - began_s
 
 

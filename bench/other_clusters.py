@@ -75,3 +75,19 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
         scenario.until("the web server answers again", answers_again, LIMIT_S)
         time.sleep(0.5)
     return outages.longest_ms(outages.read(scenario.record_path))
+
+
+def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
+    """Silence all networks for this time. Return the time from their return until the web server answers."""
+
+    def answers() -> list[float]:
+        return [one.answered_ms for one in outages.read(scenario.record_path) if one.ok and one.answered_ms > back_ms]
+
+    scenario.record_path.unlink(missing_ok=True)
+    with probing(scenario.lab, TARGET, scenario.record_path):
+        time.sleep(0.5)
+        scenario.lab.silence()
+        time.sleep(silence_s)
+        back_ms = 1000 * scenario.lab.heal()
+        scenario.until("the web server answers again", lambda: bool(answers()), LIMIT_S)
+    return min(answers()) - back_ms

@@ -1,6 +1,7 @@
 """Measure Pacemaker with Corosync on three lab machines, for comparison with Quorate. Prints one line per figure.
 
     sudo .venv/bin/python bench/pacemaker.py [--runs 10] [--seconds 20] [--writes 400] [--groups 500]
+    sudo .venv/bin/python bench/pacemaker.py --silences 2,10,50
 
 Each figure has the name and the definition that it has in `cold_start.py`, `idle.py`, `writes.py`, `outages.py` or
 `many_groups.py`. In these names, the node that "leads the store" is Pacemaker's designated controller (DC).
@@ -11,6 +12,8 @@ A new cluster waits 20 s for a DC (`dc-deadtime`). These things are easier for P
 - The fence agent reports success at once.
 - Pacemaker answers a change before the change is on a disk.
 - Each of the many groups is one Dummy resource, which starts no program and is not monitored.
+
+With `--silences`, Corosync has its default settings, and the figures are those of `silences.py`.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ import itertools
 import sys
 import time
 import xml.etree.ElementTree as ET
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -29,7 +32,7 @@ from typing import Final
 import idle
 import writes
 from figures import report, report_runs
-from other_clusters import LIMIT_S, NODES, machines, outage_ms, require, run, start
+from other_clusters import LIMIT_S, NODES, first_answer_ms, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, GROUP, PORT, WEB_SERVER, Scenario
@@ -42,8 +45,7 @@ COROSYNC: Final = """
 totem {{
     version: 2
     cluster_name: bench
-    token: 1000
-    token_coefficient: 0
+    {token}
     crypto_cipher: aes256
     crypto_hash: sha256
     keyfile: {shared}/key
@@ -59,6 +61,8 @@ nodelist {{
 {nodes}}}
 """
 """The settings of Corosync. It must stay in the control group of its machine, so it gets no real-time priority."""
+
+SHORT_TOKEN: Final = "token: 1000\n    token_coefficient: 0"
 
 FENCE_AGENT: Final = """#!/bin/sh
 grep -q action=metadata || exit 0
@@ -121,29 +125,29 @@ CONFIGURATION: Final = f"""
 class Pacemaker:
     """A Pacemaker cluster on the machines of a lab."""
 
-    def __init__(self, scenario: Scenario) -> None:
+    def __init__(self, scenario: Scenario, token: str) -> None:
         self._scenario, self._lab = scenario, scenario.lab
         self._shared = self._lab.folder / SHARED_FOLDER
         nodes = ""
         for machine in self._lab.plan.node_machines:
             links = [f"ring{n}_addr: {network.address(machine.host)}" for n, network in enumerate(CLUSTER_NETWORKS)]
             nodes += "\n".join(("node {", f"name: {machine.name}", f"nodeid: {machine.number}", *links, "}\n"))
-        (self._shared / "corosync.conf").write_text(COROSYNC.format(shared=SHARED_POINT, nodes=nodes))
+        (self._shared / "corosync.conf").write_text(COROSYNC.format(shared=SHARED_POINT, nodes=nodes, token=token))
         for name, text in (("fence/fence_bench", FENCE_AGENT), ("ocf/bench/server", SERVER_AGENT)):
             (self._shared / name).parent.mkdir(parents=True)
             (self._shared / name).write_text(text)
             (self._shared / name).chmod(0o755)
         self._run("corosync-keygen", "--key-file", f"{SHARED_POINT}/key")
 
-    def form(self) -> None:
-        """Start three nodes, and report when all of them are online. Then start the web server."""
+    def form(self) -> float:
+        """Start three nodes and the web server. Return the seconds until all nodes were online."""
         began_s = time.monotonic()
         for node in NODES:
             start(self._lab, node, "sh", "-ec", BOOT)
         self._until_all_online()
         took_s = time.monotonic() - began_s
-        report("from nothing to three nodes that can run groups [Pacemaker], median", took_s, "s", note="1 run")
         self._add(CONFIGURATION)
+        return took_s
 
     def measure_idle(self, seconds: float) -> None:
         """Report what the programs use on a node that is neither the DC nor the owner of a group."""
@@ -195,6 +199,28 @@ class Pacemaker:
         self._until_dummies_run(count, nodes)
         name = f"{lost} of {count} groups lose their node [Pacemaker]: all taken over"
         report(name, time.monotonic() - began_s, "s")
+
+    def measure_silences(self, lengths_s: Sequence[float]) -> None:
+        """Report what a silence of all networks does to the web server, and how long a takeover takes."""
+        for length_s in lengths_s:
+            owner = self._nodes()[1]
+            self._place(owner)
+            server = self._scenario.server_pid(self._lab.machine(owner))
+            answer_ms = first_answer_ms(self._scenario, length_s)
+            time.sleep(10.0)  # Pacemaker may stop the server after the silence
+            name = f"all networks are silent for {length_s:g} s [Pacemaker, default settings]"
+            report(f"{name}: programs restarted", int(not Path(f"/proc/{server}").exists()), "of 1")
+            report(f"{name}: first answer afterwards", answer_ms, "ms")
+            self._boot_all()
+        name = "power loss, owner does not lead the store [Pacemaker, default settings]"
+        report_runs(name, [self._power_loss(is_dc=False) - server_start_ms()], "ms")
+
+    def _boot_all(self) -> None:
+        """Begin with a new cluster. The fence agent has switched nothing off, so a fenced node has left the cluster."""
+        for node in NODES:
+            self._lab.power_off(node)
+            self._lab.power_on(node, program=None)
+        self.form()
 
     # ---------------------------------------------------------------- faults
 
@@ -294,15 +320,19 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=20.0)
     parser.add_argument("--writes", type=int, default=400)
     parser.add_argument("--groups", type=int, default=500)
+    parser.add_argument("--silences")
     options = parser.parse_args()
     require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")
     with machines(LAB) as scenario:
-        cluster = Pacemaker(scenario)
-        cluster.form()
+        cluster = Pacemaker(scenario, "" if options.silences else SHORT_TOKEN)
+        took_s = cluster.form()
+        if options.silences:
+            return cluster.measure_silences([float(one) for one in options.silences.split(",")])
+        report("from nothing to three nodes that can run groups [Pacemaker], median", took_s, "s", note="1 run")
         cluster.measure_idle(options.seconds)
         cluster.measure_writes(options.writes)
         cluster.measure_outages(options.runs)
-        cluster.measure_groups(options.groups)
+        return cluster.measure_groups(options.groups)
 
 
 if __name__ == "__main__":

@@ -42,6 +42,7 @@ def test_status_of_a_new_cluster_shows_votes_timings_and_nodes(line: CommandLine
         database     3 of 3 voters up, 2 needed; 1 more voter may fail; votes are dynamic
         takeover     843 ms, plus the start of the resources (profile fast)
         heartbeats   every 50 ms; a node is suspected after 150 ms without heartbeats
+        lease        550 ms
         as of        revision 2, 250 ms old, from node1
 
         Nodes

@@ -7,11 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Final
 
-from quorate.lab.plan import SHARED_POINT
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import SHARED_POINT, Machine
 from quorate.lab.type_check.replicas import ClientCommands
 from quorate.model.resources.properties import PropertyValue
+from quorate.resources import find_manifest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -169,3 +173,21 @@ CASES: Final = {
 
 BY_TYPE: Final = {name + case.member: case for name, case in CASES.items()}
 """The same cases, by the full name of their type."""
+
+
+def prepare(lab: Lab, machine: Machine, commands: str) -> None:
+    """Run the preparation of a case on a machine."""
+    done = backends.run(lab.backend, machine, ("sh", "-ec", commands), limit_s=120.0, capture=True)
+    assert done.returncode == 0, done.stderr
+
+
+def options_of(name: str, folder: Path) -> list[str]:
+    """Return the options that set the properties of a case."""
+    options: list[str] = []
+    for key, value in BY_TYPE[name].properties.items():
+        definition = find_manifest(name).find(key)
+        assert definition is not None
+        if definition.secret:
+            (folder / key).write_text(str(value))
+        options += ("--secret-file", f"{key}={folder / key}") if definition.secret else ("--set", f"{key}={value}")
+    return options

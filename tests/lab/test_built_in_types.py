@@ -10,13 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kit_cases import BY_TYPE, DISK, Case
+from kit_cases import BY_TYPE, DISK, Case, options_of, prepare
 from real_nodes.host_under_test import require_root
 from real_nodes.made_labs import machine_alone, namespaced
 
-from quorate.lab import backends
-from quorate.lab.cluster import Lab
-from quorate.lab.plan import FOLDER_ENVIRONMENT, Machine
+from quorate.lab.plan import FOLDER_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.lab.type_check.on_machine import run_trial_on
 from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, ReplicaTrial, create_group, let_fail
@@ -28,11 +26,6 @@ pytestmark = [pytest.mark.root, pytest.mark.soak]
 SINGLE = [name for name, case in BY_TYPE.items() if case.clients is None]
 REPLICATED = [name for name, case in BY_TYPE.items() if case.clients is not None and not case.preparation]
 PREPARED_REPLICAS = [name for name in BY_TYPE if name not in (*SINGLE, *REPLICATED)]
-
-
-def prepare(lab: Lab, machine: Machine, commands: str) -> None:
-    done = backends.run(lab.backend, machine, ("sh", "-ec", commands), limit_s=120.0, capture=True)
-    assert done.returncode == 0, done.stderr
 
 
 @contextlib.contextmanager
@@ -56,18 +49,6 @@ def test_built_in_type_passes_the_kit_on_a_machine(name: str, tmp_path: Path) ->
     print(*checks, sep="\n")
     assert [check for check in checks if check.fault and not check.advice] == []
     assert len(checks) > 4, "it has started"
-
-
-def options_of(name: str, folder: Path) -> list[str]:
-    """Return the options that set the properties of a case."""
-    options: list[str] = []
-    for key, value in BY_TYPE[name].properties.items():
-        definition = find_manifest(name).find(key)
-        assert definition is not None
-        if definition.secret:
-            (folder / key).write_text(str(value))
-        options += ("--secret-file", f"{key}={folder / key}") if definition.secret else ("--set", f"{key}={value}")
-    return options
 
 
 @pytest.mark.parametrize("name", REPLICATED)

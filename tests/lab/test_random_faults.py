@@ -179,6 +179,11 @@ class Machines:
         self.power_on()
 
 
+def return_last(lab: Lab, node: str) -> None:
+    lab.heal()
+    lab.cut(node, "others")
+
+
 def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable[[], object]]:
     """Return a fault, and the function that causes it. The choice does not depend on the state of the cluster."""
     lab, (node, other) = machines.lab, choose.sample(NODES, 2)
@@ -195,6 +200,9 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
         (1, f"packets from {node} to {other} are lost", partial(lab.cut, node, other, one_way=True)),
         (1, f"all packets from {node} are lost", partial(lab.cut, node, "others", one_way=True)),
         (1, f"all packets to {node} are lost", partial(lab.cut, "others", node, one_way=True)),
+        (4, "all networks are silent", lab.silence),
+        (2, "the cluster networks are silent", partial(lab.silence, ("a", "b"))),
+        (2, f"all links return, those of {node} last", partial(return_last, lab, node)),
         (4, f"group {group} moves to {node}", move),
     ]
     ((_, what, act),) = choose.choices(faults, [weight for weight, _, _ in faults])
@@ -317,11 +325,13 @@ def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: 
         for group in GROUPS:
             stack.enter_context(watched(machines.lab, group))
         check_recovery(machines)
-        end_s = boot_time_s() + SECONDS
+        end_s, count = boot_time_s() + SECONDS, 0
         while boot_time_s() < end_s:
             for _ in range(choose.randint(1, 3)):
+                count += 1
                 machines.cause(*draw_fault(choose, machines))
                 time.sleep(choose.choice(PAUSES_S))
             machines.repair()
             check_recovery(machines)
+        machines.say(f"{count} faults")
         ReplicaTrial(Scenario(machines.lab, print), "replicas", choose).wait_for_replicas()

@@ -14,6 +14,8 @@ from collections.abc import Iterator
 import pytest
 from promises import check_one_owner
 from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
+from real_nodes.process_watch import can_run
+from real_nodes.silences import frozen_by_a_silence
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -215,7 +217,43 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
         until("the program runs", lambda: where(lab, "pgrep -xf 'sleep 86425'") == [3], LIMIT_S)
         lab.cut(3, "others")
         until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), LIMIT_S)
-        check_one_owner(where(lab, "pgrep -xf 'sleep 86425' || systemctl is-active legacy", (3,)))
+        check_one_owner(list(filter(can_run, processes(lab, b"sleep\x0086425"))))
+        lab.heal()
+        until("it has ended on node3", lambda: not processes(lab, b"sleep\x0086425"), LIMIT_S)
+        check_one_owner(where(lab, "systemctl is-active legacy", (3,)))
+
+
+def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: Lab) -> None:
+    unit = "[Service]\nExecStart=sleep 86427\nRestart=always\n"
+    install(lab, {"calm.service": unit, "/usr/local/bin/with-su": SU_SCRIPT})
+    short = "--is-alive-poll-interval-ms 200"
+    with group(
+        lab,
+        f"calm --type systemd:calm {short}",
+        f"web --type ocf:heartbeat:nginx --set configfile=/etc/nginx/nginx.conf {short}",
+        f"daemon --type generic_script --set script=/usr/local/bin/with-su --set user=root {short}",
+        "job --type scheduled_job --set 'schedule=0 0 29 2 *' --set command_line=/bin/true --set user=nobody",
+    ):
+        kept = processes(lab, b"sleep\x0086427", b"nginx: ", b"sleep\x0086431")
+        with frozen_by_a_silence(lab, kept, 5.0):
+            shell(lab, 3, "systemctl daemon-reload")  # as an upgrade of any package does
+        until("the incident is recorded", lambda: "went on" in str(shown(lab, "incident", "show")), LIMIT_S)
+        assert all(map(can_run, kept))
+        assert {(one["state"], one["restarts"]) for one in shown(lab, "resource", "list")["resources"]} == {
+            ("online", 0)
+        }
+        cluster(lab, "group move g --to node2 --wait")
+        assert not any(map(can_run, kept))
+
+
+@pytest.mark.soak
+def test_unit_with_a_watchdog_of_systemd_is_killed_during_a_silence_and_starts_again(lab: Lab) -> None:
+    install(lab, {"watched.service": "[Service]\nExecStart=sleep 86428\nWatchdogSec=600\n"})
+    with group(lab, "watched --type systemd:watched"):
+        lab.silence()
+        until("the unit is killed", lambda: not processes(lab, b"sleep\x0086428"), LIMIT_S)
+        lab.heal()
+        until("the unit runs again", lambda: len(where(lab, "systemctl is-active watched")) == 1, LIMIT_S)
 
 
 @pytest.mark.soak

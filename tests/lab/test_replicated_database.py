@@ -8,12 +8,14 @@ from collections.abc import Iterator
 import pytest
 from promises import check_nothing_lost
 from real_nodes.made_labs import namespaced
+from real_nodes.process_watch import can_run
 from real_nodes.shared_clusters import SHARED
+from real_nodes.silences import frozen_by_a_silence
 from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends
 from quorate.lab.plan import LabError
-from quorate.lab.scenario import Scenario
+from quorate.lab.scenario import Scenario, group_processes
 from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, let_fail
 from quorate.model.base import replace
 
@@ -96,6 +98,23 @@ def shell_on(scenario: Scenario, node: object, command: str) -> str:
 def answer_of(scenario: Scenario, node: object, statement: str) -> str:
     """Return what the server on a node answers, also if it is an error."""
     return shell_on(scenario, node, f'ADDRESS=127.0.0.1; {PSQL} "{statement}" 2>&1 || true')
+
+
+def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Scenario) -> None:
+    trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
+    trial.wait_for_replicas()
+    former = primary_of(scenario)
+    servers = [
+        pid
+        for machine in lab.plan.node_machines
+        for pid in group_processes(lab, machine, lambda line: line.partition(b"\0")[0].endswith(b"/bin/postgres"))
+    ]
+    assert len(servers) == 3
+    with frozen_by_a_silence(lab, servers, 4.0):
+        pass
+    assert answer_of(scenario, former, "CREATE TABLE after_silence ()") == ""
+    trial.wait_for_replicas()
+    assert (primary_of(scenario), all(map(can_run, servers))) == (former, True)
 
 
 def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenario: Scenario) -> None:

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+from kit_cases import BY_TYPE, options_of, prepare
+from real_nodes.made_labs import namespaced, shown
 from real_nodes.process_watch import can_run
-from real_nodes.silences import listed, open_connection, processes, program_group, until_suspended
+from real_nodes.silences import frozen_by_a_silence, listed, open_connection, processes, program_group, until_suspended
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.files.control_groups import folder_of_process, freeze
 from quorate.lab.backends import processes_by_role
-from quorate.lab.scenario import GROUP
+from quorate.lab.scenario import GROUP, group_processes
 from quorate.node.etcd.member_health import election_ms_of
 from quorate.runtime.clock import boot_time_s
 
@@ -96,6 +99,25 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
             cluster.until_ended(PREFERRED_NODE)
         cluster.restore()
         assert (server(cluster) == kept) == (role == "service")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
+def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
+    """Containers and Redis need prepared machines. The files of the other types have such a test, too."""
+    with namespaced("silent") as scenario:
+        lab, case = scenario.lab, BY_TYPE[name]
+        for machine in lab.plan.node_machines:
+            prepare(lab, machine, case.preparation)
+        scenario.cli(1, "group", "create", "g", "--preferred", "node1")
+        scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options_of(name, tmp_path))
+        scenario.cli(1, "group", "online", "g", "--wait")
+        kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
+        with frozen_by_a_silence(lab, kept, 8.0):
+            pass
+        until("the incident is recorded", lambda: "went on" in str(shown(lab, "incident", "show")))
+        assert all(map(can_run, kept))
+        scenario.cli(1, "group", "move", "g", "--to", "node2", "--wait")
 
 
 @contextlib.contextmanager

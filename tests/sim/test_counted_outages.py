@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from simulator.options import Options
 from simulator.stories.scripts import coordinator, isolate
@@ -13,10 +15,9 @@ from quorate.core.incidents.recorder import IncidentRecorder
 CUT_S, HEALED_S = 20.0, 26.0
 
 
-@pytest.mark.parametrize("seed", range(1, 5))
-def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_node_takes_over(seed: int) -> None:
-    """The seed decides if the other node's proof or its join request comes first."""
-    world = World(Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0))
+def recorded(options: Options) -> tuple[dict[int, float], IncidentRecorder, InterruptionRecorder]:
+    """Separate the last two of three nodes. Return the ends of their leases, and what the next coordinator records."""
+    world = World(options)
     world.run(10.0)
     world.nodes[3].power_off()
     world.run(CUT_S)
@@ -27,20 +28,36 @@ def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_
     ends = {node: world.nodes[node].true_time(world.nodes[node].lease_until) for node in (1, 2)}
     recorders = {node: (IncidentRecorder(), InterruptionRecorder()) for node in ends}
     world.media.heal()
-    while world.now < HEALED_S + 1.0:
+    while world.now < HEALED_S + 9.0:
         for node, (incidents, interruptions) in recorders.items():
             loop = world.nodes[node].service.loop
             assert loop is not None
             incidents.update(loop.view, None, world.now, world.now)
             interruptions.update(loop.view, None, world.now)
-        world.run(world.now + 0.004)
-    returned = coordinator(world)
-    incidents, interruptions = recorders[returned]
-    began = {one.node: one.began_s for one in incidents.ended.values()}
-    assert began == pytest.approx(ends, abs=0.1)
-    assert {one.node for one in incidents.ended.values() if "came back as a new incarnation" in one.sentence} == {
-        returned
-    }, "the other node was declared down, and its groups were taken over"
-    assert all(one.duration_ms > 1000 * (HEALED_S - 0.1 - ends[one.node]) for one in incidents.ended.values())
+        world.run(world.now + (0.004 if world.now < HEALED_S + 1.5 else 0.1))
+    return ends, *recorders[coordinator(world)]
+
+
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_node_takes_over(seed: int) -> None:
+    """The seed decides if the other node's proof or its join request comes first."""
+    ends, incidents, interruptions = recorded(
+        Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0, can_suspend=False)
+    )
+    (incident,) = incidents.ended.values()
+    assert incident.began_s == pytest.approx(min(ends.values()), abs=0.1)
+    assert incident.duration_ms > 1000 * (HEALED_S - 0.1 - min(ends.values()))
     found = [one.interruption for one in interruptions.ended if one.interruption.cause == "node_failure"]
     assert [one.since_s for one in found] == pytest.approx([min(ends.values()) + 0.05] * 3, abs=0.1)
+
+
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_silence_is_one_incident_and_counts_from_the_last_heartbeat(seed: int) -> None:
+    _, incidents, interruptions = recorded(Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0))
+    (incident,) = incidents.ended.values()
+    assert re.fullmatch(
+        r"all networks were silent for 6\.\d s; 3 groups were suspended, none was restarted", incident.sentence
+    )
+    assert incident.began_s == pytest.approx(CUT_S, abs=0.2)
+    found = [(one.interruption.cause, one.interruption.since_s) for one in interruptions.ended]
+    assert found == [("suspension", pytest.approx(CUT_S, abs=0.2))] * 3

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-from typing import Any, Final
+from typing import Final
 
 from quorate.core.authority.timings import LONGEST_LEASE_S, PROFILES, Timings
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.votes import has_majority
 from quorate.core.reasons import node_name
-from quorate.model.lapses import PAUSES_KEPT_S
+from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.shown_text import counted
@@ -41,21 +41,29 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
     """Return a warning for each node that has recently stood still, or heard nobody, for longer than its lease."""
     found: list[Problem] = []
     for node in sorted(view.lapses.keys() & view.nodes.keys()):
-        for kind, code in (("stall", "lease_short_for_stalls"), ("silence", "lease_short_for_silences")):
-            lengths_s = [
-                one.length_ms / 1000
-                for one in view.lapses[node].record.pauses
-                if one.kind == kind and one.at_s > wall_s - PAUSES_KEPT_S
-                if timings.lease_s - timings.heartbeat_s < one.length_ms / 1000 <= LONGEST_LEASE_S / RESERVE
-            ]
-            if lengths_s:
-                name, lease_s = node_name(view, node), math.ceil(RESERVE * max(lengths_s))
-                times, longest = counted(len(lengths_s), "time"), f"{max(lengths_s):.1f}"
-                values: dict[str, Any] = {
-                    "longest": longest,
-                    "times": times,
-                    "lease": lease_s,
-                    "lease_ms": 1000 * lease_s,
-                }
-                found.append(warning(code, where=f"node.{name}", node=name, **values))
+        name = node_name(view, node)
+        if stalls := _too_long(view.lapses[node].record, "stall", timings, wall_s):
+            found.append(
+                warning(
+                    "lease_short_for_stalls", where=f"node.{name}", node=name, longest=f"{max(stalls):.1f}",
+                    times=counted(len(stalls), "time"), lease=_lease_s(stalls), lease_ms=1000 * _lease_s(stalls),
+                )
+            )  # fmt: skip
+        if silences := _too_long(view.lapses[node].record, "silence", timings, wall_s):
+            found.append(
+                warning(
+                    "lease_short_for_silences", where=f"node.{name}", node=name, longest=f"{max(silences):.1f}",
+                    times=counted(len(silences), "time"), lease=_lease_s(silences), lease_ms=1000 * _lease_s(silences),
+                )
+            )  # fmt: skip
     return found
+
+
+def _too_long(fact: LapsesFact, kind: str, timings: Timings, wall_s: float) -> list[float]:
+    """Return the seconds of each recent pause that this lease does not outlast, but a longer one could."""
+    lengths_s = (one.length_ms / 1000 for one in fact.pauses if one.kind == kind and one.at_s > wall_s - PAUSES_KEPT_S)
+    return [one for one in lengths_s if timings.lease_s - timings.heartbeat_s < one <= LONGEST_LEASE_S / RESERVE]
+
+
+def _lease_s(pauses_s: list[float]) -> int:
+    return math.ceil(RESERVE * max(pauses_s))

@@ -251,7 +251,7 @@ class Runner:
         """End the resources that the sentinel has killed during a suspension, before that looks like their failure."""
         if self._lease is not None and (total_s := paused_s()) != self._paused_s:
             self._paused_s = total_s
-            self._lease_over(frozenset(self._instances) - self._lease.spared())
+            self._lease_over(frozenset(self._instances) - self._lease.kept())
 
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""

@@ -99,8 +99,8 @@ def _newest(page: mmap.mmap) -> tuple[int, Lease]:
     return max(slots, key=lambda slot: slot[0], default=(0, NO_LEASE))
 
 
-def _spared_path(page: Path) -> Path:
-    return page.with_name(f"{page.name}.spared")
+def _kept_path(page: Path) -> Path:
+    return page.with_name(f"{page.name}.kept")
 
 
 class LeaseWriter:
@@ -120,7 +120,7 @@ class LeaseWriter:
         sequences = [slot[0] if slot is not None else 0 for slot in slots]
         self._sequence, self._lease = _newest(self._page)
         self._next_slot = sequences.index(min(sequences))
-        self._spared = _spared_path(path)
+        self._kept = _kept_path(path)
 
     def write(
         self, incarnation_hash: int, lease_until_s: float, *, freezing_s: float = 0.0, end_limit_s: float = 0.0
@@ -128,9 +128,9 @@ class LeaseWriter:
         """Write the end of the lease to the page. A time in the past ends the lease at once."""
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, end_limit_s, self._lease.suspended_s))
 
-    def note_suspension(self, frozen_s: float, spared: Iterable[str]) -> None:
+    def note_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
         """Tell the frozen resource hosts how long they were frozen, and which resources go on. Raises OSError."""
-        self._spared.write_text(" ".join(spared))
+        self._kept.write_text(" ".join(kept))
         self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
 
     def _write(self, lease: Lease) -> None:
@@ -159,16 +159,16 @@ class LeaseReader:
         magic, version = _HEADER.unpack_from(self._page, 0)
         if magic != MAGIC or version != VERSION:
             raise BadLeasePage(f"{path} is not a lease page of version {VERSION}")
-        self._spared = _spared_path(path)
+        self._kept = _kept_path(path)
 
     def read(self) -> Lease:
         """Return the newest complete lease in the page, or NO_LEASE if no lease was ever written."""
         return _newest(self._page)[1]
 
-    def spared(self) -> frozenset[str]:
+    def kept(self) -> frozenset[str]:
         """Return the ids of the resources that were only frozen in the last suspension. All others were killed."""
         try:
-            return frozenset(self._spared.read_text().split())
+            return frozenset(self._kept.read_text().split())
         except OSError:
             return frozenset()
 

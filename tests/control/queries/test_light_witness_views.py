@@ -24,7 +24,7 @@ from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
 from quorate.model.quorum.light_witness import BOTH, CLOSED
 from quorate.schema.quorum import QuorumRequest
 
-SPEC = QuorumSpec(model="light_witness", kind="share", path="/mnt/witness")
+SPEC = QuorumSpec(model="light_witness", kind="share", path="/mnt/witness", profile="fast")
 
 
 @pytest.fixture

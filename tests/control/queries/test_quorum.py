@@ -227,7 +227,7 @@ def test_node_without_database_reports_for_how_long_and_if_its_groups_were_stopp
     assert ended is not None
     assert "39 s" in runs.what
     assert "stopped" not in runs.what
-    assert "the node has stopped its resources" in ended.what
+    assert "the node runs no resources" in ended.what
 
 
 def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:

@@ -10,7 +10,7 @@ from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
 from quorate.core.incidents.open_incident import EACH_GROUP_UP_TO
-from quorate.core.incidents.recorder import MAX_OPEN_S, IncidentRecorder
+from quorate.core.incidents.recorder import MAX_OPEN_S, REPORTS_S, IncidentRecorder
 from quorate.core.incidents.timeline import STAYS_S
 from quorate.model import keys
 from quorate.model.base import replace
@@ -121,6 +121,7 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     seen.see(10.0, [keys.member(2)])
     seen.decided("g", 10.5)
     seen.said("g", 11.0)
+    seen.see(10.0 + REPORTS_S, [])  # other nodes could have had the same trouble
     assert 3000 <= seen.one().duration_ms <= 3000 + (1000 * timings.takeover_bound_s + 1 if asked else 0)
 
 

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from quorate.node.sentinel.freezer import FREEZES
 from quorate.node.sentinel.node_processes import SERVICE_HANGS
 from quorate.node.sentinel.sentinel import ENDS_RESOURCES
 
@@ -42,7 +43,7 @@ class NodeLogs:
         self._sizes = {path: path.stat().st_size for path in folder.glob("node*/node.log")}
 
     def stops(self) -> list[str]:
-        """Return the lines which say that a node ended its resources, or killed its service because it seemed to hang.
+        """Return the lines which say that a node ended or froze its resources, or killed a service that seemed to hang.
 
         If no node has lost its power, its networks or its database, these stops were needless.
         """
@@ -51,6 +52,6 @@ class NodeLogs:
             with path.open("rb") as file:
                 file.seek(size)
                 lines = file.read().decode(errors="replace").splitlines()
-            stops = [line for line in lines if ENDS_RESOURCES in line or SERVICE_HANGS in line]
+            stops = [line for line in lines if any(words in line for words in (ENDS_RESOURCES, FREEZES, SERVICE_HANGS))]
             found += [f"{path.parent.name}: {line}" for line in stops]
         return found

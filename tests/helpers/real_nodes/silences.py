@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
 from typing import Any, Final
 
-from real_nodes.under_watch import Cluster, until
+from real_nodes.made_labs import node_states
+from real_nodes.process_watch import can_run
+from real_nodes.under_watch import LIMIT_S, Cluster, until
 
-from quorate.lab.scenario import PYTHON, group_processes
+from quorate.lab.cluster import Lab
+from quorate.lab.scenario import PYTHON, Scenario, group_processes
+from quorate.runtime.clock import boot_time_s
 
 ECHO_ADDRESS: Final = "10.77.9.111"
 _SERVER: Final = (
@@ -88,6 +93,36 @@ def until_suspended(cluster: Cluster, *nodes: str) -> None:
     """Wait until each of these nodes says of itself that it is suspended."""
     for node in nodes:
         cluster.until_state(node, "suspended", node)
+
+
+@contextlib.contextmanager
+def frozen_by_a_silence(lab: Lab, pids: Collection[int], at_least_s: float = 0.0) -> Iterator[None]:
+    """Silence all networks during this context, which begins when these processes are frozen. They must go on."""
+    assert pids
+    assert all(map(can_run, pids))
+    began_s = lab.silence()
+    try:
+        until("the processes are frozen", lambda: not any(map(can_run, pids)))
+        yield
+        until("the silence was long enough", lambda: boot_time_s() > began_s + at_least_s, at_least_s + LIMIT_S)
+        assert not any(map(can_run, pids))
+    finally:
+        lab.heal()
+    until("the same processes go on", lambda: all(map(can_run, pids)))
+
+
+def check_survivor_keeps_its_program(lab: Lab, survivor: int, lose_other: Callable[[], object]) -> None:
+    """Let the idle one of two nodes fail. A program on the other node must keep its process."""
+    cli = partial(Scenario(lab, print).cli, survivor)
+    program = ("--type", "generic_application", "--set", "command_line=/bin/sleep 86392", "--set", "user=root")
+    cli("group", "create", "kept", "--preferred", f"node{survivor}")
+    cli("resource", "create", "kept", "--group", "kept", *program)
+    cli("group", "online", "kept", "--wait")
+    (kept,) = group_processes(lab, lab.machine(survivor), lambda line: line.startswith(b"/bin/sleep\x0086392"))
+    lose_other()
+    until("the other node is down", lambda: "down" in node_states(lab, survivor).values(), 3 * LIMIT_S)
+    until("the same process goes on", lambda: can_run(kept))
+    cli("group", "destroy", "kept", "--yes")
 
 
 def listed(cluster: Cluster, node: str, key: str, *words: str) -> list[dict[str, Any]]:

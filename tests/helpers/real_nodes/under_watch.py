@@ -135,6 +135,7 @@ class Cluster:
         def is_renewed(node: str) -> bool:
             now = self.lease(node)
             assert now.incarnation_hash == before[node].incarnation_hash, f"{node} has lost its lease"
+            assert now.suspended_s == before[node].suspended_s, f"{node} was suspended"
             return now.lease_until_s > wanted_s
 
         until(f"{nodes} renew their leases", lambda: all(map(is_renewed, nodes)))

@@ -266,7 +266,9 @@ class SimCluster:
             online = [
                 n
                 for n, node in self.nodes.items()
-                if node.powered and all(node.host.states.get(key) == "online" for key in wanted)
+                if node.powered
+                and node.host.kept is None
+                and all(node.host.states.get(key) == "online" for key in wanted)
             ]
             if len(online) != 1:
                 found[f"g{g}"] = online

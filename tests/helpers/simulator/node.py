@@ -209,7 +209,7 @@ class SimNode(Machine):
             return
         self.timeline.trace(self.number, "runs again")
         self._media.alive.add(self.number)
-        if self.clock() < self.host.ends_at and self.host.spared is None:
+        if self.clock() < self.host.ends_at and self.host.kept is None:
             for (group, _), state in self.host.states.items():
                 if state in RUNNING:
                     self._checker.activated(group, self.number, self.timeline.now)

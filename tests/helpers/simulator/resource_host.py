@@ -75,7 +75,7 @@ class SimHost:
         self._resources_end_at = 0.0
         """The time at which the resources of a dead host have ended at the latest; 0.0 while the host lives."""
         self._looking = False
-        self.spared: frozenset[str] | None = None
+        self.kept: frozenset[str] | None = None
         """The groups whose processes are frozen together with the host; None if the host is not frozen."""
         self._after_thaw: list[Callable[[], None]] = []
         self._reports: Pipe[State | Inventory] = Pipe(machine, options.channel_delay_s, "service", on_report)
@@ -96,9 +96,9 @@ class SimHost:
         The resources of a killed host end at most `within_s` seconds later, even if the host is stopped.
         """
         self._kill(self._running_groups())
-        if self.spared is not None:
+        if self.kept is not None:
             self.states.clear()  # they were not active, and never are again
-            self.spared, self._after_thaw = frozenset(), []
+            self.kept, self._after_thaw = frozenset(), []
         end_at = self._timeline.now + within_s
         self._resources_end_at = min(self._resources_end_at, end_at) if self._resources_end_at else end_at
         self._alive, self._looking = False, False
@@ -111,7 +111,7 @@ class SimHost:
 
     def power_off(self) -> None:
         """End the host and all its resources at once."""
-        self._alive, self.spared, self._after_thaw = False, None, []
+        self._alive, self.kept, self._after_thaw = False, None, []
         self._generation += 1
         self.states.clear()
         self.break_connection(0.0)
@@ -131,7 +131,7 @@ class SimHost:
                 self._machine.when_running(runs, again)
 
         def again() -> None:
-            if self._generation == generation and self.spared is not None and runs == "host":
+            if self._generation == generation and self.kept is not None and runs == "host":
                 self._after_thaw.append(again)
             elif self._generation == generation:
                 action()
@@ -142,19 +142,19 @@ class SimHost:
 
     def freeze(self, groups: frozenset[str]) -> None:
         """Freeze the host with the processes of these groups, and kill those of all other groups."""
-        for (group, _), state in self.states.items() if self.spared is None else ():
+        for (group, _), state in self.states.items() if self.kept is None else ():
             if state in RUNNING:
                 self._checker.deactivated(group, self._machine.number)
         self._kill(self._running_groups() - groups)
-        self.spared = groups
+        self.kept = groups
 
     def thaw(self) -> None:
-        """Let the host and the spared groups go on, whether or not the node has a lease."""
-        if self.spared is None:
+        """Let the host and the suspended groups go on, whether or not the node has a lease."""
+        if self.kept is None:
             return
-        spared, self.spared = self.spared, None
+        kept, self.kept = self.kept, None
         for key in [key for key, state in self.states.items() if state in RUNNING]:
-            if key[0] in spared:
+            if key[0] in kept:
                 self._timeline.counts[(15, "resource goes on")] += 1
                 self._checker.activated(key[0], self._machine.number, self._timeline.now)
             else:
@@ -166,7 +166,7 @@ class SimHost:
 
     def _running_groups(self) -> set[str]:
         found = {group for (group, _), state in self.states.items() if state in RUNNING}
-        return found if self.spared is None else found & self.spared
+        return found if self.kept is None else found & self.kept
 
     def _kill(self, groups: set[str]) -> None:
         for group in sorted(groups):
@@ -227,7 +227,7 @@ class SimHost:
             self._obey(message)
 
     def _obey(self, message: tuple[str, Command]) -> None:
-        if self.spared is not None:
+        if self.kept is not None:
             self._after_thaw.append(lambda connection=self._connection: self._obey_over(connection, message))  # type: ignore[misc]
             return
         group, command = message
@@ -291,7 +291,7 @@ class SimHost:
     def fail_resource(self) -> None:
         """Let a random online resource fail."""
         online = [key for key, state in self.states.items() if state == "online"]
-        if online and self.spared is None:
+        if online and self.kept is None:
             self._end(self._timeline.chance.choice(online), "it crashed")
 
     @property
@@ -313,7 +313,7 @@ class SimHost:
 
     def look_at_lease(self) -> None:
         """End all resources if the lease is over."""
-        if self._machine.clock() >= self.ends_at and self.spared is None:
+        if self._machine.clock() >= self.ends_at and self.kept is None:
             for key in [key for key, state in self.states.items() if state in RUNNING]:
                 self._end(key, "its lease expired")
 

@@ -338,7 +338,7 @@ class SimSentinel:
     def _end_all(self, incarnation: str, reason: str) -> None:
         """End all resources within the ending time G. The confirmation that they have ended may come late, or never."""
         machine = self._machine
-        if self._host.spared is None:  # otherwise, the suspension was judged
+        if self._host.kept is None:  # otherwise, the suspension was judged
             self._on_end_all(reason)
         else:
             self._timeline.trace(machine.number, f"kills what is frozen: {reason}")

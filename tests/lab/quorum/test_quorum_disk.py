@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from promises import check_nothing_lost
 from real_nodes.made_labs import group_names, namespaced, node_states, quorate, quorate_output, shown
+from real_nodes.silences import check_survivor_keeps_its_program
 from real_nodes.under_watch import until
 from servers.iscsi_target import Session
 from servers.scsi_driver import scsi_driver
@@ -101,7 +102,7 @@ def test_killed_storage_process_leaves_no_mount(cluster: Cluster) -> None:
 def test_survivor_goes_on_with_the_newest_data_after_a_power_loss_of_the_holder(cluster: Cluster) -> None:
     holder = cluster.holder()
     other = 3 - holder
-    cluster.disks.power_off(holder)
+    check_survivor_keeps_its_program(cluster.lab, other, lambda: cluster.disks.power_off(holder))
     until("the other node has the disk", lambda: cluster.holder(on=other) == other, LIMIT_S)
     quorate_output(cluster.lab, other, "group", "create", "written-while-away")
     cluster.disks.power_off(other)

@@ -14,6 +14,7 @@ import pytest
 from promises import check_nothing_lost, check_probes
 from real_nodes.following_remedies import solve
 from real_nodes.made_labs import namespaced
+from real_nodes.silences import check_survivor_keeps_its_program
 from real_nodes.under_watch import INTERRUPTION_MS, Cluster
 
 from quorate.lab import backends, outages
@@ -130,6 +131,10 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     two.lab.power_on("node1", PROGRAM)
     two.until("either may go on alone", lambda: either(two), 90.0)
     check_nothing_lost(lost(two, "node1", alone).split())
+
+
+def test_program_keeps_its_process_when_the_idle_node_loses_power(two: Scenario) -> None:
+    check_survivor_keeps_its_program(two.lab, 1, lambda: two.lab.power_off(2))
 
 
 @pytest.mark.conformance("QU-28")

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from promises import check_nothing_lost, check_probes
 from real_nodes.made_labs import group_names, namespaced
+from real_nodes.silences import check_survivor_keeps_its_program
 
 from quorate.lab import backends
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT, LabError
@@ -88,6 +89,11 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     two.until("the lost node has the group, alone", lambda: two.answering() == victim, 40.0)
     check_nothing_lost({"written-while-away"} - group_names(two.ask("group", "list")))
     two.cli(victim, "group", "delete", "written-while-away")
+
+
+def test_program_keeps_its_process_when_the_idle_holder_of_the_storage_is_lost(two: Scenario) -> None:
+    idle = two.lab.machine(holder(two)).number
+    check_survivor_keeps_its_program(two.lab, 3 - idle, lambda: two.lab.power_off(idle))
 
 
 @pytest.mark.conformance("QU-04", "QU-13")

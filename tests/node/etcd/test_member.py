@@ -78,7 +78,7 @@ async def test_first_node_of_a_new_cluster_starts_a_new_database(keeper: Keeper)
     assert flags["data-dir"] == str(keeper.file_paths.store / member_name(1))
     assert flags["listen-peer-urls"] == flags["initial-advertise-peer-urls"] == "https://100.64.7.1:17403"
     assert flags["advertise-client-urls"] == "https://100.64.7.1:17402"
-    assert (flags["heartbeat-interval"], flags["election-timeout"]) == ("18", "90")
+    assert (flags["heartbeat-interval"], flags["election-timeout"]) == ("50", "270")
     assert not keeper.keeper.data_dir.exists()  # etcd makes it; until then, each start is a first start
 
 

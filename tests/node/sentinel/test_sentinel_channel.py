@@ -9,7 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.core.authority.messages import Heard, Order, Peer, Renewal, Report, Unsettled
+from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
+from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import MemberLog
 from quorate.wire.sentinel_channel import (
@@ -45,6 +46,7 @@ TIME = st.floats(0, 1e9)
 PEER = st.builds(Peer, NODE, st.text(max_size=20))
 PEERS = st.lists(PEER, max_size=3).map(tuple)
 NODES = st.lists(NODE, max_size=4).map(tuple)
+TEXTS = st.lists(st.text(), max_size=3).map(tuple)
 UNSETTLED = st.lists(
     st.builds(
         Unsettled,
@@ -72,6 +74,7 @@ ORDER = st.builds(
     votes_block=st.booleans(),
     release_role=st.booleans(),
     end_all=st.booleans(),
+    lease_times=st.none() | st.builds(LeaseTimes, TIME, TIME),
 )
 LOG = st.none() | st.builds(MemberLog, st.text(max_size=16), st.integers(0))
 HEARD = st.builds(
@@ -93,6 +96,7 @@ REPORT = st.builds(
     silent=PEERS,
     unsettled=UNSETTLED,
     order=st.none() | ORDER,
+    suspended=st.none() | TEXTS,
 )
 PATH = st.builds(
     PathState,
@@ -117,7 +121,8 @@ MESSAGES = {
         st.dictionaries(st.text(), st.integers(1), max_size=3),
         st.integers(0, 40),
     ),
-    Pace: st.builds(Pace, st.integers(0, 1000), st.integers(0, 120)),
+    Pace: st.builds(Pace, st.sampled_from([*PROFILES.values()]), st.dictionaries(NODE, st.tuples(TIME, TIME))),
+    SuspendLimits: st.builds(SuspendLimits, st.lists(st.builds(GroupLimit, st.text(), TIME, TEXTS)).map(tuple)),
     Paths: st.builds(Paths, st.lists(PATH, max_size=3).map(tuple), NODES),
     MemberProgress: st.builds(MemberProgress, LOG, st.booleans()),
     HeartbeatKeys: st.builds(HeartbeatKeys),
@@ -129,7 +134,7 @@ MESSAGES = {
     RestartProcess: st.builds(RestartProcess, st.text()),
     ServiceEnds: st.builds(ServiceEnds, st.booleans()),
     StopNode: st.builds(StopNode),
-    Processes: st.builds(Processes, st.dictionaries(st.text(), st.integers(1)), st.text()),
+    Processes: st.builds(Processes, st.dictionaries(st.text(), st.integers(1)), st.text(), st.text()),
     CopyState: st.builds(CopyState),
     ReplaceProgram: st.builds(ReplaceProgram, st.text(), st.text()),
     StateCopied: st.builds(StateCopied, st.text()),

@@ -111,9 +111,9 @@ async def test_failovers_are_counted_by_the_node_that_records_their_incident(wor
         follower.now_s += 2.0
         follower.task.changed([keys.ASSIGNMENT + world.group_id("web"), keys.fact_group(2, world.group_id("web"))])
         await follower.write()
-    assert coordinator.measurements.failovers == {"node_lost": 1, "resource_failed": 0}
+    assert coordinator.measurements.failovers == {"node_lost": 1, "resource_failed": 0, "suspension": 0}
     assert coordinator.measurements.phases["start"].total_s + coordinator.measurements.phases["decide"].total_s == 2.0
-    assert other.measurements.failovers == {"node_lost": 0, "resource_failed": 0}
+    assert other.measurements.failovers == {"node_lost": 0, "resource_failed": 0, "suspension": 0}
 
 
 async def test_only_the_newest_records_of_moves_are_kept(world: NodeInMemory) -> None:

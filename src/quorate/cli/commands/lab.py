@@ -199,6 +199,27 @@ def cut(name: str, one: str, other: str, one_way: bool, networks: tuple[str, ...
 
 
 @lab.command()
+@click.option(
+    "--network",
+    "networks",
+    multiple=True,
+    type=click.Choice([network.name for network in NETWORKS]),
+    help="Silence this network only. Repeat the option for more networks. Default: all networks.",
+)
+@_name_option
+def silence(name: str, networks: tuple[str, ...]) -> None:
+    r"""Cut all connections, like a switch that restarts.
+
+    All packets are lost until you run `quorate lab heal`. The command works only in a lab that root has created.
+
+    \b
+    Example:
+      quorate lab silence
+    """
+    Lab.find(name).silence(networks)
+
+
+@lab.command()
 @click.argument("node")
 @click.argument("what", type=click.Choice(["away", "back"]))
 @_name_option

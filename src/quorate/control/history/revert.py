@@ -164,7 +164,7 @@ def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -
         now = present_record(view, key)
         fields = changed_fields(flatten(key, value), flatten(key, now))
         if key == keys.SPEC_QUORUM:  # the coordinator forgets the storage after it has removed the vote of the storage
-            fields = tuple(field for field in fields if field not in {"kind", "path"})
+            fields = tuple(field for field in fields if field not in {"kind", "path", "profile"})
         if fields or (value is None) != (now is None):
             part = "the creation" if value is None else "the deletion" if now is None else ", ".join(fields)
             name = title(key, value, now)

@@ -106,7 +106,7 @@ class OwnLapses:
             at_s=round(at_s, 3),
             ago_ms=0,
             suspended_ms=_ms(last.resumed_at - last.since),
-            unheard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence else 0,
+            since_heard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence else 0,
             silent_ms=_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
             frozen=tuple(group for group in owned if group in last.frozen),
             killed=tuple(group for group in owned if group not in last.frozen),
@@ -134,7 +134,7 @@ def interrupted_s(view: ClusterView, resumption: Resumption) -> float:
     Clients notice a silence from its beginning, unless they have a network of their own.
     """
     has_own = any(known.record.role == "client" for known in view.networks.values())
-    return max(resumption.suspended_ms, 0 if has_own else resumption.unheard_ms) / 1000
+    return max(resumption.suspended_ms, 0 if has_own else resumption.since_heard_ms) / 1000
 
 
 def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:

@@ -2,8 +2,7 @@
 
 One control group has all resource hosts, their process helpers and their programs. The sentinel freezes it as a whole.
 So no code of a resource type runs without a lease, and a program that is just starting is frozen, too. Then the
-sentinel removes all service addresses, freezes the systemd units, and ends everything of the groups that are not
-spared.
+sentinel removes all service addresses, freezes the systemd units, and ends everything of the other groups.
 
 A resource host that runs without a lease always ends its resources. So whoever thaws this control group too early only
 lets the hosts kill their programs.
@@ -69,7 +68,7 @@ class Freezer:
         self._on_settled = on_settled
         self._resources_of: dict[str, tuple[str, ...]] = {}
         self._frozen_at: float | None = None
-        self._spared: dict[str, tuple[str, ...]] = {}
+        self._kept: dict[str, tuple[str, ...]] = {}
         """The resources of each group that stays frozen."""
         self._ending: dict[Holding, int] = {}
         """What is being ended, each with the handle that shows when to try again."""
@@ -98,7 +97,7 @@ class Freezer:
         """Freeze these groups, and begin to end everything else. The kernel kills the sentinel if it is late."""
         if others := [held.resource for held in self._holdings.held if isinstance(held, OtherHolding)]:
             raise CannotSuspend(f"only the type of resource {others[0]} can undo what it has changed")
-        self._spared = {group: self._resources_of.get(group, ()) for group in groups}
+        self._kept = {group: self._resources_of.get(group, ()) for group in groups}
         with kernel.killed_at(by):
             self._frozen_at = boot_time_s()
             control_groups.freeze(self._group, frozen=True)
@@ -108,12 +107,12 @@ class Freezer:
         self._remove_addresses()
         self._end_others(self._holdings.held)
         self._is_settled, self._check_at = False, 0.0
-        log(f"{FREEZES}: {len(self._spared)}; all other groups are ended")
+        log(f"{FREEZES}: {len(self._kept)}; all other groups are ended")
 
     def keep_only(self, groups: frozenset[str]) -> None:
         """Begin to kill all frozen groups but these."""
-        log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._spared.keys() - groups)}")
-        self._spared = {group: resources for group, resources in self._spared.items() if group in groups}
+        log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._kept.keys() - groups)}")
+        self._kept = {group: resources for group, resources in self._kept.items() if group in groups}
         self._end_others(self._holdings.held)
         self._is_settled = False
 
@@ -138,14 +137,14 @@ class Freezer:
         self._end_others(self._holdings.held)
         if not self._ending and all(control_groups.is_frozen(_folder_of(held)) for held in self._frozen_units):
             self._is_settled, self._search_at = True, now + SEARCH_S
-            self._on_settled(frozenset(self._spared))
+            self._on_settled(frozenset(self._kept))
 
     def _stop_programs(self) -> None:
-        """Freeze the units of the spared groups, and kill the programs of all others."""
+        """Freeze the units of the suspended groups, and kill the programs of all others."""
         inside = set(control_groups.processes_in(self._group))
         self._require_nothing_outside(inside)
-        refusing = {self._holdings.resources.get(held) for held in self._of_spared() if not self._freeze(held, inside)}
-        self._spared = {group: own for group, own in self._spared.items() if refusing.isdisjoint(own)}
+        refusing = {self._holdings.resources.get(held) for held in self._of_kept() if not self._freeze(held, inside)}
+        self._kept = {group: own for group, own in self._kept.items() if refusing.isdisjoint(own)}
         self._end_others([held for held in self._holdings.held if isinstance(held, _PROGRAMS)])
 
     def _freeze(self, held: Holding, inside: set[int]) -> bool:
@@ -180,15 +179,15 @@ class Freezer:
             with contextlib.closing(RouteSocket()) as route:
                 self._removed.update(held for held in addresses if route.delete_address(_on_interface(held)))
 
-    def _of_spared(self) -> list[Holding]:
-        spared = {resource for resources in self._spared.values() for resource in resources}
-        return [held for held in self._holdings.held if self._holdings.resources.get(held) in spared]
+    def _of_kept(self) -> list[Holding]:
+        kept = {resource for resources in self._kept.values() for resource in resources}
+        return [held for held in self._holdings.held if self._holdings.resources.get(held) in kept]
 
     def _end_others(self, holdings: Iterable[Holding]) -> None:
-        """Begin to end those of these holdings that are not spared."""
-        spared = set(self._of_spared())
+        """Begin to end those of these holdings that do not stay frozen."""
+        kept = set(self._of_kept())
         for held in in_ending_order(holdings):
-            if held not in spared and held not in self._ending and not isinstance(held, AddressHolding):
+            if held not in kept and held not in self._ending and not isinstance(held, AddressHolding):
                 handle = end_holding(held)
                 if handle >= 0:
                     self._ending[held] = handle
@@ -204,27 +203,27 @@ class Freezer:
     # ---------------------------------------------------------------- the end of a suspension
 
     def resume(self, by: float) -> None:
-        """Add the addresses, and thaw the spared groups. The kernel kills the sentinel if it is late.
+        """Add the addresses, and thaw the suspended groups. The kernel kills the sentinel if it is late.
 
         The resource hosts are thawed before the units, because they end the units if the sentinel hangs.
         """
         assert self._frozen_at is not None
-        spared = self._of_spared()
+        kept = self._of_kept()
         with kernel.killed_at(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
             with contextlib.closing(RouteSocket()) as route:
-                for held in spared:
+                for held in kept:
                     if isinstance(held, AddressHolding) and held in self._removed:
                         with contextlib.suppress(OSError):  # the resource host waits for the interface
                             route.add_address(_on_interface(held), lifetime_s)
-            for unit in self._forbidden.intersection(spared):
+            for unit in self._forbidden.intersection(kept):
                 allow_start(unit.unit, unit.control_group)
             frozen_s = boot_time_s() - self._frozen_at
-            self._page.note_suspension(frozen_s, (own for group in self._spared.values() for own in group))
+            self._page.note_suspension(frozen_s, (own for group in self._kept.values() for own in group))
             control_groups.freeze(self._group, frozen=False)
             for unit in self._frozen_units:
                 control_groups.freeze(_folder_of(unit), frozen=False)
-        log(f"the lease is back after {frozen_s:.1f} s; groups that go on: {len(self._spared)}")
+        log(f"the lease is back after {frozen_s:.1f} s; groups that go on: {len(self._kept)}")
         self._forget()
 
     def kill_all(self) -> None:
@@ -237,7 +236,7 @@ class Freezer:
     def _forget(self) -> None:
         for handle in self._ending.values():
             os.close(handle)
-        self._frozen_at, self._spared, self._ending = None, {}, {}
+        self._frozen_at, self._kept, self._ending = None, {}, {}
         self._removed, self._frozen_units, self._forbidden = set(), set(), set()
 
 

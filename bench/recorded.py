@@ -1,0 +1,110 @@
+"""Measure how far the interruption that the cluster records is from the one that a client sees.
+
+    sudo .venv/bin/python bench/recorded.py [--profile default] [--only WORD]
+
+Each kind of drill and lab failure hits the owner of the web server once. The recorded time is the growth of the
+downtime in `quorate availability`. The cluster counts a program without a health check as online from its start, so
+the start of the web server is subtracted from the client's time.
+"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import time
+from collections.abc import Callable
+
+from real_nodes.silences import listed
+from real_nodes.under_watch import PREFERRED_NODE, Cluster
+
+from figures import exit_status, report
+from other_clusters import NODES
+from quorate.lab import outages
+from quorate.lab.probes.probing import probing
+from quorate.lab.scenario import GROUP, TARGET, prefer_own_programs
+from server_start import server_start_ms
+from silences import new_cluster
+
+FAULT_S = 5.0
+RECORDING_S = 7.0
+"""Seconds after which the coordinator has recorded an interruption that has ended."""
+
+
+def faults(cluster: Cluster) -> dict[str, Callable[[], object]]:
+    """Return every kind of failure by its name."""
+    lab, node = cluster.lab, PREFERRED_NODE
+
+    def drill(*words: str) -> Callable[[], object]:
+        return lambda: cluster.scenario.cli("node1", "drill", *words, "--wait", "--timeout-s", "120")
+
+    return {
+        "drill crash": drill("crash", "server"),
+        "drill drain": drill("drain", node),
+        "drill kill": drill("kill", node),
+        "drill isolate": drill("isolate", node),
+        "power loss": lambda: lab.power_off(node),
+        "frozen machine": lambda: lab.freeze(node),
+        "killed sentinel": lambda: lab.kill(node, ["sentinel"]),
+        "killed resource host": lambda: lab.kill(node, ["host"]),
+        "stopped sentinel": lambda: lab.freeze(node, "sentinel"),
+        "owner cut off": lambda: lab.cut(node, "others"),
+        "owner cut off from the nodes only": lambda: lab.cut(node, "others", networks=("a", "b")),
+        "silence of all networks": lab.silence,
+        "silence of the cluster networks": lambda: lab.silence(("a", "b")),
+        "power loss of the other nodes": lambda: [lab.power_off(other) for other in cluster.others(node)],
+        "power loss of all nodes": lambda: [lab.power_off(one) for one in NODES],
+    }
+
+
+def recorded(cluster: Cluster) -> tuple[float, int]:
+    """Return the downtime of the web server in milliseconds, and the number of incidents."""
+    (group,) = (one for one in listed(cluster, "node1", "groups", "availability") if one["group"] == GROUP)
+    return 1000 * group["interrupted_s"], len(listed(cluster, "node1", "incidents", "incident", "list"))
+
+
+def compare(cluster: Cluster, name: str, fault: Callable[[], object], start_ms: float) -> None:
+    """Cause a failure and end it. Report the difference of both times, and the number of incidents."""
+    scenario = cluster.scenario
+    before_ms, known = recorded(cluster)
+    scenario.record_path.unlink(missing_ok=True)
+    with probing(cluster.lab, TARGET, scenario.record_path):
+        time.sleep(0.5)
+        kept = scenario.server_pid(cluster.lab.machine(PREFERRED_NODE))
+        fault()
+        time.sleep(0.0 if name.startswith("drill") else FAULT_S)
+        if cluster.lab.backend.is_on(cluster.lab.machine(PREFERRED_NODE)):
+            cluster.lab.unfreeze(PREFERRED_NODE)
+        cluster.restore()
+        time.sleep(RECORDING_S)
+    found = [one.length_ms for one in outages.outages(outages.read(scenario.record_path)) if one.is_certain]
+    is_kept = kept == scenario.server_pid(cluster.lab.machine(PREFERRED_NODE))
+    seen_ms = sum(found) - (0.0 if is_kept else len(found) * start_ms)
+    after_ms, incidents = recorded(cluster)
+    name, note = (
+        f"{name} [{cluster.lab.plan.profile}]",
+        f"client {seen_ms:.0f} ms, record {after_ms - before_ms:.0f} ms",
+    )
+    report(f"{name}: error of the record", abs(after_ms - before_ms - seen_ms), "ms", 500, chance=5.0, note=note)
+    report(f"{name}: incidents", incidents - known, "", 1)
+
+
+def main() -> None:
+    """Run the benchmark."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--profile", default="default")
+    parser.add_argument("--only", default="")
+    options = parser.parse_args()
+    prefer_own_programs()
+    with new_cluster(options.profile) as cluster:
+        cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=0", "expulsion_limit=100")
+        cluster.scenario.cli(1, "group", "set", GROUP, "failover_threshold=1000", "auto_failback_type=0")
+        start_ms = server_start_ms()
+        time.sleep(RECORDING_S)
+        for name, fault in faults(cluster).items():
+            if any(word in name for word in options.only.split(",")):
+                compare(cluster, name, fault, start_ms)
+
+
+if __name__ == "__main__":
+    main()
+    sys.exit(exit_status())

@@ -1,0 +1,124 @@
+"""The members of the database take new timings one by one, and measured pauses become advice on the lease."""
+
+from __future__ import annotations
+
+import pytest
+from in_memory.small_views import Cluster
+from in_memory.task_context import REPORT
+
+from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.step_context import with_times
+from quorate.core.authority.timings import DEFAULT, WIDE, Timings
+from quorate.core.incidents.lapses import REPORT_DELAY_S, OwnLapses, interrupted_s
+from quorate.core.quorum.member_timings import is_settled, must_restart
+from quorate.core.suspend_limits import note_suspended, obstacle
+from quorate.core.timing_advice import lease_advice, takeover_bound_s
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
+from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName
+from quorate.model.quorum.configuration import QuorumSpec
+from quorate.model.quorum.store_member import MemberFact
+
+WALL_S = 1e9
+
+
+def changing(former: ProfileName, new: ProfileName, lease: Timings, *elections_ms: int) -> Cluster:
+    """Return voters whose members run with these election timeouts, and whose records have the times of `lease`."""
+    cluster = Cluster(len(elections_ms))
+    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", profile=new, settled_profile=former))
+    for node, found_ms in enumerate(elections_ms, 1):
+        cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
+        cluster.put(keys.member(node), with_times(cluster.view.authority.members[node].record, lease.lease_times))
+        cluster.put(keys.fact_node(node, "store"), MemberFact(node=node, incarnation=f"{node}.a", election_ms=found_ms))
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("lease", "elections_ms", "restarting"),
+    [
+        pytest.param(DEFAULT, (270, 270, 270), [], id="the lease must grow first"),
+        pytest.param(WIDE, (270, 270, 270), [1], id="one at a time"),
+        pytest.param(WIDE, (0, 270, 270), [], id="the first one is starting"),
+        pytest.param(WIDE, (1000, 270, 270), [2], id="the next one"),
+        pytest.param(WIDE, (270, 270), [], id="no majority without it"),
+    ],
+)
+def test_members_restart_one_by_one(lease: Timings, elections_ms: tuple[int, ...], restarting: list[int]) -> None:
+    view = changing("default", "wide", lease, *elections_ms).view
+    assert [node for node in view.nodes if must_restart(view, node)] == restarting
+
+
+def test_lease_shrinks_only_after_all_members_have_the_quicker_timings() -> None:
+    assert not is_settled(changing("wide", "default", WIDE, 270, 270, 1000).view)
+    assert is_settled(changing("wide", "default", WIDE, 270, 270, 270).view)
+
+
+@pytest.mark.parametrize(
+    ("spec", "bound_s"),
+    [
+        (QuorumSpec(model="node_and_disk_majority", kind="witness"), 2.17),
+        (QuorumSpec(model="light_witness", kind="share"), 4.51),
+        (QuorumSpec(model="node_and_disk_majority", kind="directory"), 5.30),
+    ],
+)
+def test_takeover_bound_of_two_nodes_includes_the_start_of_a_member(spec: QuorumSpec, bound_s: float) -> None:
+    cluster = changing("default", "default", DEFAULT, 270, 270)
+    cluster.put(keys.SPEC_QUORUM, spec)
+    assert takeover_bound_s(cluster.view, DEFAULT) == pytest.approx(bound_s, abs=0.01)
+
+
+def with_groups() -> Cluster:
+    """Return a cluster whose node 2 owns one group that can be suspended, and one that cannot."""
+    cluster = changing("default", "default", DEFAULT, 270, 270, 270)
+    for group in ("calm", "strict"):
+        cluster.group(group)
+        cluster.resource(f"{group}-program", group, can_be_suspended=group == "calm")
+        cluster.assigned(2, group)
+    return cluster
+
+
+def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> None:
+    view = with_groups().view
+    note_suspended(view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),)))
+    assert (view.suspended_nodes, view.suspended_groups) == ({2}, {"calm"})
+    assert obstacle(view, "strict") == "the type of resource strict-program does not allow it"
+
+
+def written(cluster: Cluster, lapses: OwnLapses, now: float) -> LapsesFact:
+    fact = lapses.fact(now, WALL_S + now)
+    assert fact is not None
+    cluster.put(keys.fact_node(2, "lapses"), fact)
+    assert lapses.fact(now, WALL_S + now) is None
+    return fact
+
+
+def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed_group() -> None:
+    cluster = with_groups()
+    lapses, other = OwnLapses(2, cluster.view), Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapses.note(replace(REPORT, now=9.0, lapsed_at=9.0, suspended=("calm",), heard=(other,)), WALL_S + 9.0)
+    assert lapses.fact(10.0, WALL_S + 10.0) is None
+    back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(replace(other, silent=False, at=11.6),))
+    lapses.note(back, WALL_S + 11.6)
+    resumption = written(cluster, lapses, 11.6 + REPORT_DELAY_S).resumption
+    assert resumption is not None
+    assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)
+    assert interrupted_s(cluster.view, resumption) == 4.0
+    assert [one.what for one in lease_advice(cluster.view, DEFAULT, WALL_S + 20)] == [
+        "node n2 heard no other node for up to 4.0 s, 1 time in the last 30 days; with a lease of 6 s no group would "
+        "have restarted"
+    ]
+
+
+def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:
+    cluster = with_groups()
+    lapses = OwnLapses(2, cluster.view)
+    for at, stalled_s in enumerate((0.0, 2.4, 0.5, 2.0)):
+        lapses.note(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
+    written(cluster, lapses, 5.0)
+    (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
+    assert advice.what.startswith(
+        "node n2 stood still for up to 2.4 s, 2 times in the last 30 days; with a lease of 4 s"
+    )
+    assert lease_advice(cluster.view, WIDE, WALL_S + 20) == []
+    assert lease_advice(cluster.view, DEFAULT, WALL_S + 20 + PAUSES_KEPT_S) == []

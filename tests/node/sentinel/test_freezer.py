@@ -1,0 +1,126 @@
+"""The order in which the sentinel freezes, ends and thaws. Plain files stand for the control group here.
+
+`tests/lab/test_silent_networks.py` shows the same with the kernel.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from real_nodes.under_watch import until
+
+from quorate.adapters.process.proc import start_time_ticks
+from quorate.core.authority.messages import GroupLimit
+from quorate.node.sentinel.freezer import CannotSuspend, Freezer
+from quorate.node.sentinel.holdings import Holdings
+from quorate.runtime.clock import boot_time_s
+from quorate.wire.holdings import OtherHolding, ProcessHolding
+from quorate.wire.lease_page import LeaseReader, LeaseWriter
+
+BOTH = frozenset({"a", "b"})
+NEVER_S = 3600.0
+
+
+class Node:
+    """The groups a and b, each with one program."""
+
+    def __init__(self, folder: Path, stack: contextlib.ExitStack) -> None:
+        self.group, self.holdings = folder / "resources", Holdings(folder / "holdings", "boot")
+        self.group.mkdir()
+        self.programs = {name: stack.enter_context(subprocess.Popen(("sleep", "600"))) for name in sorted(BOTH)}
+        for name, program in self.programs.items():
+            stack.callback(program.kill)
+            self.holdings.add(ProcessHolding(program.pid, start_time_ticks(program.pid)), "shared", f"{name}-program")
+        self.contain(*self.programs)
+        (self.group / "cgroup.freeze").write_text("0")
+        (self.group / "cgroup.events").write_text("frozen 1")
+        self.settled: list[frozenset[str]] = []
+        page = stack.enter_context(contextlib.closing(LeaseWriter(folder / "lease")))
+        self.page = stack.enter_context(contextlib.closing(LeaseReader(folder / "lease")))
+        self.freezer = Freezer(self.group, self.holdings, page, self.settled.append)
+        self.freezer.learn(GroupLimit(name, 60.0, (f"{name}-program",)) for name in BOTH)
+        stack.callback(self.freezer.kill_all)
+        self._clock = itertools.count(0.0, 2.0)
+
+    def contain(self, *names: str) -> None:
+        (self.group / "cgroup.procs").write_text(" ".join(str(self.programs[name].pid) for name in names))
+
+    def suspend(self, groups: frozenset[str] = BOTH) -> None:
+        self.freezer.suspend(groups, boot_time_s() + NEVER_S, addresses_are_blocked=False)
+
+    def check(self) -> bool:
+        self.freezer.check(next(self._clock))
+        return bool(self.settled)
+
+    def settle(self) -> frozenset[str]:
+        until("everything is frozen or has ended", self.check)
+        return self.settled.pop()
+
+    def statuses(self) -> dict[str, int | None]:
+        return {name: program.poll() for name, program in self.programs.items()}
+
+    @property
+    def is_frozen(self) -> bool:
+        return (self.group / "cgroup.freeze").read_text() == "1"
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[Node]:
+    with contextlib.ExitStack() as stack:
+        yield Node(tmp_path, stack)
+
+
+def test_other_groups_are_killed_and_the_resource_host_learns_which_go_on(node: Node) -> None:
+    node.suspend(frozenset({"a"}))
+    assert (node.settle(), node.is_frozen) == ({"a"}, True)
+    assert node.statuses() == {"a": None, "b": -signal.SIGKILL}
+    node.freezer.resume(boot_time_s() + NEVER_S)
+    assert (node.is_frozen, node.freezer.deadline(), node.page.kept()) == (False, None, {"a-program"})
+    assert node.page.read().suspended_s > 0.0
+
+
+def test_nothing_counts_as_frozen_before_the_kernel_says_so(node: Node) -> None:
+    (node.group / "cgroup.events").write_text("frozen 0")
+    node.suspend()
+    assert not node.check()
+    (node.group / "cgroup.events").write_text("frozen 1")
+    assert node.check()
+
+
+def test_group_is_killed_at_its_limit_without_a_thaw(node: Node) -> None:
+    node.suspend()
+    assert node.settle() == BOTH
+    node.freezer.keep_only(frozenset({"b"}))
+    assert (node.settle(), node.is_frozen) == ({"b"}, True)
+    assert node.statuses() == {"a": -signal.SIGKILL, "b": None}
+
+
+def test_group_is_killed_if_its_program_is_outside_of_the_control_group(node: Node) -> None:
+    node.contain("a")
+    node.suspend()
+    assert node.settle() == {"a"}
+    assert node.statuses() == {"a": None, "b": -signal.SIGKILL}
+
+
+def test_thaw_by_somebody_else_ends_the_suspension(node: Node) -> None:
+    node.suspend()
+    node.settle()
+    node.check()
+    (node.group / "cgroup.freeze").write_text("0")
+    with pytest.raises(CannotSuspend, match="somebody has thawed"):
+        node.check()
+    node.freezer.kill_all()
+    assert (node.group / "cgroup.kill").read_text() == "1"
+
+
+def test_nothing_is_frozen_if_only_its_type_can_undo_a_change(node: Node) -> None:
+    node.holdings.add(OtherHolding("route", "a route"), "shared", "route")
+    with pytest.raises(CannotSuspend, match="only the type of resource route"):
+        node.suspend()
+    assert not node.is_frozen
