@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
@@ -14,7 +16,6 @@ from quorate.core.quorum.member_timings import is_settled, must_restart
 from quorate.core.suspend_limits import note_suspended, obstacle
 from quorate.core.timing_advice import lease_advice, takeover_bound_s
 from quorate.model import keys
-from quorate.model.base import replace
 from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
 from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
@@ -30,7 +31,7 @@ def changing(former: ProfileName, new: ProfileName, lease: Timings, *elections_m
     for node, found_ms in enumerate(elections_ms, 1):
         cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
         cluster.put(keys.member(node), with_times(cluster.view.authority.members[node].record, lease.lease_times))
-        cluster.put(keys.fact_node(node, "store"), MemberFact(node=node, incarnation=f"{node}.a", election_ms=found_ms))
+        cluster.put(keys.fact(node, "store"), MemberFact(node=node, incarnation=f"{node}.a", election_ms=found_ms))
     return cluster
 
 
@@ -81,14 +82,14 @@ def with_groups() -> Cluster:
 def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> None:
     view = with_groups().view
     note_suspended(view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),)))
-    assert (view.suspended_nodes, view.suspended_groups) == ({2}, {"calm"})
+    assert (set(view.suspended_nodes), set(view.suspended_groups)) == ({2}, {"calm"})
     assert obstacle(view, "strict") == "the type of resource strict-program does not allow it"
 
 
 def written(cluster: Cluster, lapses: OwnLapses, now: float) -> LapsesFact:
     fact = lapses.fact(now, WALL_S + now)
     assert fact is not None
-    cluster.put(keys.fact_node(2, "lapses"), fact)
+    cluster.put(keys.fact(2, "lapses"), fact)
     assert lapses.fact(now, WALL_S + now) is None
     return fact
 
@@ -104,10 +105,11 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     assert resumption is not None
     assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)
     assert interrupted_s(cluster.view, resumption) == 4.0
-    assert [one.what for one in lease_advice(cluster.view, DEFAULT, WALL_S + 20)] == [
+    (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
+    assert advice.what == (
         "node n2 heard no other node for up to 4.0 s, 1 time in the last 30 days; with a lease of 6 s no group would "
         "have restarted"
-    ]
+    )
 
 
 def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:

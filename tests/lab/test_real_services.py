@@ -217,7 +217,7 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
         until("the program runs", lambda: where(lab, "pgrep -xf 'sleep 86425'") == [3], LIMIT_S)
         lab.cut(3, "others")
         until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), LIMIT_S)
-        check_one_owner(list(filter(can_run, processes(lab, b"sleep\x0086425"))))
+        check_one_owner([pid for pid in processes(lab, b"sleep\x0086425") if can_run(pid)])
         lab.heal()
         until("it has ended on node3", lambda: not processes(lab, b"sleep\x0086425"), LIMIT_S)
         check_one_owner(where(lab, "systemctl is-active legacy", (3,)))

@@ -26,7 +26,7 @@ def recorded(options: Options) -> tuple[dict[int, float], IncidentRecorder, Inte
     isolate(world, 1)
     world.run(HEALED_S - 0.1)
     ends = {node: world.nodes[node].true_time(world.nodes[node].lease_until) for node in (1, 2)}
-    recorders = {node: (IncidentRecorder(), InterruptionRecorder()) for node in ends}
+    recorders = {node: (IncidentRecorder(node), InterruptionRecorder(node)) for node in ends}
     world.media.heal()
     while world.now < HEALED_S + 9.0:
         for node, (incidents, interruptions) in recorders.items():
@@ -59,5 +59,5 @@ def test_silence_is_one_incident_and_counts_from_the_last_heartbeat(seed: int) -
         r"all networks were silent for 6\.\d s; 3 groups were suspended, none was restarted", incident.sentence
     )
     assert incident.began_s == pytest.approx(CUT_S, abs=0.2)
-    found = [(one.interruption.cause, one.interruption.since_s) for one in interruptions.ended]
-    assert found == [("suspension", pytest.approx(CUT_S, abs=0.2))] * 3
+    assert {one.interruption.cause for one in interruptions.ended} == {"suspension"}
+    assert [one.interruption.since_s for one in interruptions.ended] == pytest.approx([CUT_S] * 3, abs=0.2)

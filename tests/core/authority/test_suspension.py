@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
@@ -12,7 +14,6 @@ from quorate.core.authority.patience import LONGEST_PAUSE_S, Patience
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.suspension import IDLE_LIMIT_S, SETTLING_LIMIT_S, Limits
 from quorate.core.authority.timings import DEFAULT
-from quorate.model.base import replace
 
 L, G = DEFAULT.lease_s, DEFAULT.ending_s
 END = 1.0 + L

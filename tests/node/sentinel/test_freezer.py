@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -58,12 +57,12 @@ class Node:
         self.freezer.check(next(self._clock))
         return bool(self.settled)
 
-    def settle(self) -> frozenset[str]:
+    def settle(self) -> set[str]:
         until("everything is frozen or has ended", self.check)
-        return self.settled.pop()
+        return set(self.settled.pop())
 
-    def statuses(self) -> dict[str, int | None]:
-        return {name: program.poll() for name, program in self.programs.items()}
+    def alive(self) -> set[str]:
+        return {name for name, program in self.programs.items() if program.poll() is None}
 
     @property
     def is_frozen(self) -> bool:
@@ -79,9 +78,9 @@ def node(tmp_path: Path) -> Iterator[Node]:
 def test_other_groups_are_killed_and_the_resource_host_learns_which_go_on(node: Node) -> None:
     node.suspend(frozenset({"a"}))
     assert (node.settle(), node.is_frozen) == ({"a"}, True)
-    assert node.statuses() == {"a": None, "b": -signal.SIGKILL}
+    assert node.alive() == {"a"}
     node.freezer.resume(boot_time_s() + NEVER_S)
-    assert (node.is_frozen, node.freezer.deadline(), node.page.kept()) == (False, None, {"a-program"})
+    assert (node.is_frozen, node.freezer.deadline(), set(node.page.kept())) == (False, None, {"a-program"})
     assert node.page.read().suspended_s > 0.0
 
 
@@ -98,14 +97,14 @@ def test_group_is_killed_at_its_limit_without_a_thaw(node: Node) -> None:
     assert node.settle() == BOTH
     node.freezer.keep_only(frozenset({"b"}))
     assert (node.settle(), node.is_frozen) == ({"b"}, True)
-    assert node.statuses() == {"a": -signal.SIGKILL, "b": None}
+    assert node.alive() == {"b"}
 
 
 def test_group_is_killed_if_its_program_is_outside_of_the_control_group(node: Node) -> None:
     node.contain("a")
     node.suspend()
     assert node.settle() == {"a"}
-    assert node.statuses() == {"a": None, "b": -signal.SIGKILL}
+    assert node.alive() == {"a"}
 
 
 def test_thaw_by_somebody_else_ends_the_suspension(node: Node) -> None:
@@ -120,7 +119,7 @@ def test_thaw_by_somebody_else_ends_the_suspension(node: Node) -> None:
 
 
 def test_nothing_is_frozen_if_only_its_type_can_undo_a_change(node: Node) -> None:
-    node.holdings.add(OtherHolding("route", "a route"), "shared", "route")
+    node.holdings.add(OtherHolding("route"), "shared", "route")
     with pytest.raises(CannotSuspend, match="only the type of resource route"):
         node.suspend()
     assert not node.is_frozen

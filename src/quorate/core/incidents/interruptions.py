@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s
+from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s, stopped_for_s
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue
@@ -37,7 +37,8 @@ class EndedInterruption(LocalValue):
 class InterruptionRecorder:
     """Follows the changes of the replica. The caller calls `update` after changes, and records what is in `ended`."""
 
-    def __init__(self) -> None:
+    def __init__(self, node: int = 0) -> None:
+        self._node = node
         self.open: dict[str, Interruption] = {}
         """The present interruptions, by the id of the group."""
         self.ended: list[EndedInterruption] = []
@@ -45,10 +46,11 @@ class InterruptionRecorder:
         """The groups whose present interruption began when people brought them online."""
         self._silent_since_s: dict[int, float] = {}
         """Since when each suspected node is silent. Its groups may have stopped at that time."""
-
         self._resumptions = NewResumptions()
-        self._lost_at_s: dict[int, tuple[str, float]] = {}
-        """The last incarnation of each node that has ended, and when it stopped, on the clock of this node."""
+        self._stopped_s: dict[int, tuple[float, float]] = {}
+        """When the last incarnation of each node stopped: as its record says, and on the clock of this node."""
+        self._owners: dict[str, tuple[int, str]] = {}
+        """The last known owner of each group, with its incarnation."""
         self.gap: Interruption | None = None
         """The time without a coordinator before this node became the coordinator, if it was long.
 
@@ -67,6 +69,10 @@ class InterruptionRecorder:
                     self._silent_since_s.setdefault(node, wall_s - suspicion.silent_ms / 1000)
                 elif known.record.state == "up":
                     self._silent_since_s.pop(node, None)
+                if not (written_s := known.record.stopped_at_s):
+                    self._stopped_s.pop(node, None)
+                elif node not in self._stopped_s or self._stopped_s[node][0] != written_s:
+                    self._stopped_s[node] = written_s, wall_s - stopped_for_s(view, known.record, self._node, wall_s)
         for group in view.groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
             self._check(view, group, wall_s)
         for node, resumption in self._resumptions.take(view):
@@ -101,9 +107,10 @@ class InterruptionRecorder:
         if group not in view.groups:
             self.open.pop(group, None)
             self._last_failure_s.pop(group, None)
+            self._owners.pop(group, None)
             self._requested.discard(group)
             return
-        cause = interruption_cause(view, group, wall_s)
+        cause, owner = self._cause_and_owner(view, group, wall_s)
         failure_s, online_s = last_failure_s(view, group)
         seen_s = self._last_failure_s.get(group, failure_s)
         self._last_failure_s[group] = failure_s
@@ -118,8 +125,8 @@ class InterruptionRecorder:
             self._requested.add(group)
             cause = "other"
         since_s = wall_s
-        if cause == "node_failure" and (assigned := view.assignments.get(group)) is not None:
-            since_s = self._failure_time(view, assigned.record.owner, wall_s)
+        if cause == "node_failure":
+            since_s = self._failure_time(view, owner, wall_s)
         if known is not None:
             del self.open[group]
             self.ended.append(EndedInterruption(group, known, max(known.since_s, since_s)))
@@ -127,6 +134,17 @@ class InterruptionRecorder:
             one = Interruption(since_s=since_s, cause=cause)
             is_from_before = cause == "node_failure" and self.gap is not None and wall_s < self.gap_counts_until_s
             self.open[group] = self.gap if self.gap is not None and is_from_before else one
+
+    def _cause_and_owner(self, view: ClusterView, group: str, wall_s: float) -> tuple[InterruptionCause | None, int]:
+        """Return why a group does not work, and on which node. A loss and the failover can arrive together."""
+        cause, known = interruption_cause(view, group, wall_s), view.assignments.get(group)
+        if known is None:
+            return cause, 0
+        now = known.record.owner, known.record.incarnation
+        former, self._owners[group] = self._owners.get(group, now), now
+        if cause == "other" and known.record.cause == "node_lost" and former != now:
+            return "node_failure", former[0]
+        return cause, now[0]
 
     def _after_request(
         self, group: str, known: Interruption, cause: InterruptionCause | None, wall_s: float
@@ -141,12 +159,7 @@ class InterruptionRecorder:
 
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
         """Return the last sign of life of a lost node, or the end of its lease if that was earlier."""
-        member = view.authority.members.get(node)
-        if member is not None and self._lost_at_s.get(node, ("", 0.0))[0] != member.record.incarnation:
-            record = member.record  # both of its times are from the clock of the node that wrote it
-            stopped_for_s = max(0.0, record.at_s - record.stopped_at_s) if record.stopped_at_s else 0.0
-            self._lost_at_s[node] = record.incarnation, wall_s - stopped_for_s
-        last_s = min(self._silent_since_s.get(node, wall_s), self._lost_at_s.get(node, ("", wall_s))[1])
+        last_s = min(self._silent_since_s.get(node, wall_s), self._stopped_s.get(node, (0.0, wall_s))[1])
         return min(last_s + served_on_s(view, node), wall_s)
 
 

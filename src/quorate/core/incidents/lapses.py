@@ -12,6 +12,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
 from quorate.model.base import MutableState, replace
 from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesFact, Pause, Resumption
+from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import wants_online
 
 REPORT_DELAY_S: Final = 0.5
@@ -85,11 +86,12 @@ class OwnLapses:
                 self._last = None
             else:
                 resumption = replace(last.resumption, ago_ms=_ms(now - last.resumed_at))
+        self._pauses = [one for one in self._pauses if one not in written.pauses]
         if not self._pauses and resumption == written.resumption:
             return None
-        recent = (one for one in {*written.pauses, *self._pauses} if one.at_s > wall_s - PAUSES_KEPT_S)
+        recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - PAUSES_KEPT_S)
         pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:PAUSES_KEPT])
-        self._pauses = [one for one in self._pauses if one in pauses and one not in written.pauses]
+        self._pauses = [one for one in self._pauses if one in pauses]
         return LapsesFact(resumption=resumption, pauses=pauses)
 
     def _resumption(self, last: _Suspension, at_s: float) -> Resumption:
@@ -152,6 +154,16 @@ def served_on_s(view: ClusterView, node: int) -> float:
     drills = (known.record for known in view.drills.values())
     is_isolated = any((one.node, one.kind, one.state) == (node, "isolate", "running") for one in drills)
     return timings_of(view.cluster_spec).lease_s if is_isolated else 0.0
+
+
+def stopped_for_s(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
+    """Return how long ago a node lost its right to run resources, if its new member record says so. Otherwise 0.0.
+
+    The record has the times of the coordinator. Only that node can also count the time which the write has taken.
+    """
+    coordinator = view.authority.coordinator
+    is_writer = coordinator is not None and coordinator.record.node == observer
+    return max(0.0, (wall_s if is_writer else record.at_s) - record.stopped_at_s) if record.stopped_at_s else 0.0
 
 
 def _ms(seconds: float) -> int:

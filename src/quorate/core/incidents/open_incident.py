@@ -180,4 +180,8 @@ class OpenIncident:
 
 
 def _nodes(view: ClusterView, nodes: list[int]) -> str:
-    return node_title(view, nodes[0]) if len(nodes) == 1 else f"nodes {', '.join(node_name(view, n) for n in nodes)}"
+    return (
+        node_title(view, nodes[0])
+        if len(nodes) == 1
+        else f"nodes {', '.join(node_name(view, n) for n in sorted(nodes))}"
+    )

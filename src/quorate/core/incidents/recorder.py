@@ -17,7 +17,7 @@ from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.incidents.interruptions import is_out_of_service
-from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s
+from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s, stopped_for_s
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.network.discovery import timings_of
@@ -55,7 +55,8 @@ class IncidentRecorder:
     The caller calls `update` after changes, and takes finished incidents from `ended`.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, node: int = 0) -> None:
+        self._node = node
         self.ended: dict[str, Incident] = {}
         """Incidents that have ended but are not in the database yet, by id."""
         self._open: dict[str, OpenIncident] = {}
@@ -100,7 +101,7 @@ class IncidentRecorder:
         for node, resumption in resumptions:
             self._add_resumption(view, node, resumption, now_s)
         for node in sorted(nodes):
-            self._check_member(view, node, now_s)
+            self._check_member(view, node, now_s, wall_s)
         self._note_coordinator(view, now_s)
         for group in sorted(groups):
             self._check_group(view, group, now_s)
@@ -134,7 +135,7 @@ class IncidentRecorder:
 
     # ---------------------------------------------------------------- nodes
 
-    def _check_member(self, view: ClusterView, node: int, now_s: float) -> None:
+    def _check_member(self, view: ClusterView, node: int, now_s: float, wall_s: float) -> None:
         known, before = view.authority.members.get(node), self._members.get(node)
         if known is None:
             self._members.pop(node, None)
@@ -154,9 +155,8 @@ class IncidentRecorder:
             return
         proof = record.proof if record.state == "down" else "replaced"
         if proof != "released" and not view.node_intent(node).stopping:
-            # Both times are from the clock of the node that wrote the record. The clock of this node may differ.
-            stopped_for_s = max(0.0, record.at_s - record.stopped_at_s) if record.stopped_at_s else 0.0
-            self._open_for_lost_node(view, before, proof, self._free_id(known.revision), now_s, now_s - stopped_for_s)
+            stopped_s = now_s - stopped_for_s(view, record, self._node, wall_s)
+            self._open_for_lost_node(view, before, proof, self._free_id(known.revision), now_s, stopped_s)
 
     def _open_for_lost_node(
         self, view: ClusterView, member: MemberRecord, proof: str, incident: str, now_s: float, stopped_s: float

@@ -33,7 +33,7 @@ class AvailabilityTask:
 
     def __init__(self, context: NodeContext) -> None:
         self._context, self._view = context, context.view
-        self.recorder = InterruptionRecorder()
+        self.recorder = InterruptionRecorder(context.node)
         self._known: dict[str, GroupAvailability] = {}
         self._known_of_epoch = 0
         """The epoch of the coordinator for which `_known` is valid; 0 if the records must be read again."""

@@ -40,7 +40,7 @@ class IncidentTask:
         self._context, self._now_s = context, now_s
         self._view = context.view
         self._store = context.store
-        self._recorder = IncidentRecorder()
+        self._recorder = IncidentRecorder(context.node)
         self._moves = MoveRecorder()
         self._has_work = asyncio.Event()
 
