@@ -99,7 +99,9 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
     for group, known in view.groups.items():
         cause = interruption_cause(view, group, wall_s)
         if cause not in NOT_COUNTED:
-            found.add_metric((known.record.name,), cause is None and has_lease)
+            assignment = assignment_of(view, group)
+            is_suspended = assignment is not None and assignment.owner in view.suspended_nodes
+            found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
     return found
 
 
