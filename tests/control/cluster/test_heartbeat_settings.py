@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
@@ -10,9 +12,11 @@ from in_memory.node_in_memory import NodeInMemory, cluster_spec, node_spec
 
 from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.properties import change_cluster
+from quorate.control.queries.status import cluster_status
 from quorate.core.authority.heartbeat_intervals import REACHES, Reach
 from quorate.core.authority.timings import PROFILES, Pace
 from quorate.core.network.discovery import heartbeat_intervals_of, settings_of, timings_of
+from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.properties import PropertyValue
@@ -100,3 +104,34 @@ def test_accepted_heartbeat_settings_always_detect_silence_before_the_lease_ends
         assert (timings.lease_s, timings.ending_s) == (profile.lease_s, profile.ending_s)
         assert timings.lease_s + 1e-9 >= 4 * timings.store_election_s + timings.heartbeat_s + 0.1
         assert 2 * timings.heartbeat_s <= timings.suspicion_s < timings.lease_s
+
+
+async def test_lease_that_is_too_short_is_refused_with_the_shortest_one(world: NodeInMemory) -> None:
+    found = await refused(world, lease_ms=300)
+    least = re.search(r"300 ms is too short for profile fast .* at least (\d+),", found["lease_too_short"])
+    assert least is not None
+    assert list(await refused(world, lease_ms=int(least[1]) - 1)) == ["lease_too_short"]
+    assert (await change(world, lease_ms=int(least[1]))).lease_ms == int(least[1])
+    assert list(await refused(world, profile="wide")) == ["lease_too_short"]
+
+
+@pytest.mark.parametrize("properties", [{"lease_ms": 6000}, {"profile": "wide"}], ids=["lease", "profile"])
+async def test_change_of_lease_or_profile_says_how_long_a_takeover_then_takes(
+    world: NodeInMemory, properties: dict[str, PropertyValue]
+) -> None:
+    async def warnings(given: dict[str, PropertyValue]) -> list[str]:
+        done = await run(world, lambda v, o: change_cluster(v, PropertyChange(properties=given), o))
+        return [problem.what for problem in done.warnings]
+
+    former_s = cluster_status(world).takeover_bound_s
+    (told,) = await warnings(properties)
+    new_s = cluster_status(world).takeover_bound_s
+    assert new_s > former_s
+    assert told.endswith(f"takes up to {new_s:.1f} s instead of {former_s:.1f} s")
+    assert await warnings({**properties, "description": "the same timings"}) == []
+
+
+@pytest.mark.parametrize("settled", ["wide", ""], ids=["new cluster", "cluster of an older release"])
+async def test_long_lease_stays_until_the_members_have_the_quicker_profile(world: NodeInMemory, settled: str) -> None:
+    await world.put((keys.SPEC_CLUSTER, replace(cluster_spec(), profile="wide", settled_profile=settled)))
+    assert timings_of(await change(world, profile="fast")).lease_s == PROFILES["wide"].lease_s

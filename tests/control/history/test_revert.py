@@ -340,3 +340,10 @@ async def test_revert_restores_names_the_group_of_a_resource_and_a_fence_device(
         assert (await run(world, command)).changed
         await revert(world, await newest(world))
         assert (specs(world), world.view.fence_devices["pdu"].record) == (before, device)
+
+
+async def test_first_change_of_the_profile_in_a_cluster_of_an_older_release_is_reverted(world: NodeInMemory) -> None:
+    assert not world.view.cluster_spec.settled_profile
+    await run(world, lambda v, o: cluster.change_cluster(v, PropertyChange(properties={"profile": "wide"}), o))
+    await revert(world, await newest(world))
+    assert world.view.cluster_spec.profile == "fast"

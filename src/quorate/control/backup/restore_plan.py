@@ -16,7 +16,7 @@ from collections.abc import Container, Mapping
 from typing import Final, Literal, TypeVar
 
 from quorate.control.backup.restore_selection import BackupContents
-from quorate.control.cluster.heartbeat_settings import timing_problems
+from quorate.control.cluster.heartbeat_settings import timing_problems, with_settled_profile
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import Change, ChangeContext, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
@@ -389,7 +389,7 @@ def _wanted_cluster(present: ClusterSpec, there: ClusterSpec, *, same_cluster: b
     record of a destruction are never restored.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
-    return replace(present, **values, name=there.name if same_cluster else present.name)
+    return with_settled_profile(present, replace(present, **values, name=there.name if same_cluster else present.name))
 
 
 def _networks(view: ClusterView, wanted: BackupContents) -> list[tuple[NetworkSpec | None, NetworkSpec]]:

@@ -49,6 +49,16 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     return found
 
 
+def with_settled_profile(former: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
+    """Return the changed record, which names the former profile until the database has followed a new one.
+
+    A cluster that an older release has created has no `settled_profile` yet.
+    """
+    if changed.profile == former.profile or former.settled_profile:
+        return changed
+    return replace(changed, settled_profile=former.profile)
+
+
 def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem, ...]:
     """Return a warning with the former and the new takeover bound, if a change of the lease or profile alters it."""
     former = view.cluster_spec

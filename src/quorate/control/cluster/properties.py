@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.control.cluster.core_group import change_address, publish_name
-from quorate.control.cluster.heartbeat_settings import takeover_warnings, timing_problems
+from quorate.control.cluster.heartbeat_settings import takeover_warnings, timing_problems, with_settled_profile
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.names import name_problems
@@ -38,7 +38,7 @@ def change_cluster(view: ClusterView, request: PropertyChange, change_context: C
     if has_errors(problems):
         raise Refused(problems)
     address = values.pop(ADDRESS.name, None)
-    changed = replace(known.record, **fields_of(CLUSTER, values))
+    changed = with_settled_profile(known.record, replace(known.record, **fields_of(CLUSTER, values)))
     problems = timing_problems(changed) + schedule_problems(changed) + time_zone_problems(changed)
     if problems:
         raise Refused(problems)

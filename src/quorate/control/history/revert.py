@@ -165,6 +165,8 @@ def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -
         fields = changed_fields(flatten(key, value), flatten(key, now))
         if key == keys.SPEC_QUORUM:  # the coordinator forgets the storage after it has removed the vote of the storage
             fields = tuple(field for field in fields if field not in {"kind", "path", "profile"})
+        elif key == keys.SPEC_CLUSTER:  # the coordinator sets this field when the database has followed the profile
+            fields = tuple(field for field in fields if field != "settled_profile")
         if fields or (value is None) != (now is None):
             part = "the creation" if value is None else "the deletion" if now is None else ", ".join(fields)
             name = title(key, value, now)
