@@ -174,3 +174,13 @@ async def test_viewer_makes_only_so_many_links_in_a_minute(rest: Rest) -> None:
         found = [(await ann.post("/v1/sign-in-link")).status_code for _ in range(MAX_LINKS + 1)]
         assert found == [200] * MAX_LINKS + [429]
         assert (await root.post("/v1/sign-in-link")).is_success
+
+
+async def test_request_of_a_user_can_watch_the_database(rest: Rest) -> None:
+    world = rest.world
+    context = context_for(world.caller_with_key(next(iter(world.view.users))), world)
+    await world.store.commit((), [Put("watched/old", b"1")])
+    before = world.engine.engine.revision
+    await world.store.commit((), [Put("other", b"2"), Put("watched/new", b"3")])
+    batch = await anext(context.store.watch("watched/", after_revision=before))
+    assert [change.key for change in batch.changes] == ["watched/new"]

@@ -16,7 +16,8 @@ from servers.rest_server import Rest, codes, rest_server
 
 from quorate.api.forwarding import ON_BEHALF_OF, WITH_ROLE
 from quorate.api.routes import EVENTS_PATH, METRICS_PATH, ROUTES, Route
-from quorate.control.execution.access import Role
+from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.caller_context import context_for
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
@@ -215,3 +216,13 @@ async def test_forwarded_request_has_only_the_role_of_its_caller_and_never_gets_
     async with rest.remote("viewer") as http:
         claimed = {ON_BEHALF_OF: "root", WITH_ROLE: "administrator"}
         assert codes(await http.get("/v1/nodes/1/machine", headers=claimed)) == {"not_allowed"}, "only nodes forward"
+
+
+@pytest.mark.parametrize("role", [Role.OPERATOR, Role.ADMINISTRATOR])
+async def test_only_an_administrator_gives_code_or_values_to_a_type(rest: Rest, role: Role) -> None:
+    types = rest.world.types = TypesInMemory()
+    limited = context_for(Caller(name="ben", role=role), rest.world).types
+    answer = limited.read_code("with_code", "print()")
+    assert limited.objection("with_values", "site", {}) is None
+    assert types.loaded == ({"with_code", "with_values"} if role is Role.ADMINISTRATOR else set())
+    assert ("only an administrator" in str(answer)) == (role is Role.OPERATOR)

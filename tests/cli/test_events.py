@@ -1,4 +1,4 @@
-"""`quorate events` ends at once if the service was never reached. `tests/client` has the tests of a lost connection."""
+"""`quorate events`: its lines, and its end without a service. `tests/client` has the tests of a lost connection."""
 
 from __future__ import annotations
 
@@ -9,9 +9,17 @@ from click.testing import CliRunner
 
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.main import main
+from quorate.output.views import event_lines
+from quorate.schema.events import Event
 
 
 @pytest.mark.parametrize("words", [["events"], ["events", "--follow"]])
 def test_a_service_that_was_never_reached_is_not_waited_for(tmp_path: Path, words: list[str]) -> None:
     result = CliRunner().invoke(main, [*words, "--endpoint", f"unix:{tmp_path}/none.sock"])
     assert result.exit_code == Exit.NO_CLUSTER, result.output
+
+
+def test_event_is_shown_with_its_time_of_day_and_its_reasons() -> None:
+    event = Event(id="1", at="2026-12-20T10:11:12.345Z", kind="node_down", what="n1 is down", reasons=("it is off",))
+    assert event_lines(event) == ["10:11:12.345  n1 is down", "              because it is off"]
+    assert event_lines(Event(id="2", at="", kind="unknown_kind")) == ["--:--:--.---  unknown_kind"]

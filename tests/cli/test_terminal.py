@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import os
 import pty
 import subprocess
@@ -15,6 +16,7 @@ from command_tree import COMMANDS
 from in_memory.command_line import CommandLine, command_line
 
 from quorate.cli.main import main
+from quorate.cli.terminal import keep_columns
 
 HOSTILE = "\x1b]0;owned\x07\x9b2Jx\n\u202e\u2028\x7fend"
 HARMLESS = r"\x1b]0;owned\x07\x9b2Jx\n\u202e\u2028\x7fend"
@@ -77,3 +79,12 @@ def test_output_is_only_ascii_in_the_c_locale(tmp_path: Path) -> None:
     assert (told.returncode, told.stdout) == (2, b"")
     assert b"  -> " in told.stderr
     assert told.stderr.isascii()
+
+
+def test_screen_keeps_its_columns_on_a_terminal_without_unicode(monkeypatch: pytest.MonkeyPatch) -> None:
+    shown = io.BytesIO()
+    terminal = io.TextIOWrapper(shown, encoding="ascii", write_through=True)
+    monkeypatch.setattr(sys, "stderr", terminal)
+    keep_columns()
+    terminal.write("╭─╮ ● café → db…")
+    assert shown.getvalue() == b"+-+ * caf? > db~"

@@ -145,11 +145,31 @@ async def test_node_is_paused_with_the_mouse(line: CommandLine) -> None:
 async def test_escape_ends_the_dialog_without_a_change(line: CommandLine) -> None:
     async with person(line) as ann:
         await ann.select("web")
-        await ann.pilot.press("m")
+        await ann.pilot.press("a")
+        await ann.sees("Move web…")
+        await ann.pilot.press("escape", "m")  # the menu would ignore the second key
         await ann.sees("web: moves to node3")
         await ann.pilot.press("escape")
         await ann.sees("LATEST")
         assert line.world.view.intent(line.world.group_id("web")).move is None
+
+
+async def test_consequences_that_do_not_fit_on_the_screen_have_pages(line: CommandLine) -> None:
+    for number in range(8):
+        line.run("group", "create", f"shop{number}")
+        line.do(line.world.assign(f"shop{number}", 1))
+    async with person_at(line.root / "run/quorate/service.sock") as ann:
+        await ann.sees("Live from node1", "at risk")
+        await ann.pilot.press("a")
+        await ann.sees("Drain node1…")
+        await ann.click("Drain node1…")
+        await ann.sees("shop0: moves")
+        assert not any("shop7: moves" in row for row in ann.lines)
+        await ann.pilot.press(*["pagedown"] * 5)
+        await ann.sees("shop7: moves")
+        assert not any("shop0: moves" in row for row in ann.lines)
+        await ann.pilot.press(*["pageup"] * 5)
+        await ann.sees("shop0: moves")
 
 
 async def test_refused_act_shows_the_reason_and_what_helps(line: CommandLine) -> None:

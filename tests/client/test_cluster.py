@@ -22,6 +22,7 @@ from quorate.client import (
 from quorate.client.async_cluster import is_repeatable
 from quorate.client.links import Request
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent
 from quorate.runtime.http_clients import HttpRequest
 from quorate.schema.changes import ChangeResponse
@@ -246,3 +247,28 @@ def test_program_drains_a_node_and_resumes_it(nodes: TwoNodes) -> None:
         assert cluster.nodes()[1].state in {"draining", "paused"}
         cluster.resume_node("node2")
         assert cluster.nodes()[1].state == "up"
+
+
+OWN_TYPE = """
+from quorate.model.base import replace
+from misbehaving_types import WellBehaved
+
+class Own(WellBehaved):
+    manifest = replace(WellBehaved.manifest, name="own")
+"""
+
+
+def test_program_registers_a_resource_type_and_removes_it(nodes: TwoNodes) -> None:
+    world = nodes.worlds[0]
+    nodes.do(world.put((keys.SPEC_CLUSTER, replace(world.view.cluster_spec, functional_level=3))))
+
+    def stored() -> list[str]:
+        return [known.record.code for known in world.view.registered_types.values()]
+
+    with open_cluster("alpha") as cluster:
+        cluster.register_type("own", OWN_TYPE)
+        assert cluster.unregister_type("own", preview=True).answer.outcome == "preview"
+        assert stored() == [OWN_TYPE]
+        cluster.unregister_type("own", reason="not used")
+        assert stored() == []
+        assert cluster.history(limit=1)[0].record.reason == "not used"

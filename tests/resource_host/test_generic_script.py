@@ -131,3 +131,9 @@ def test_script_that_does_not_end_is_killed_at_its_time_limit(host: HostUnderTes
     service.send(slow, Online("r", 1))
     assert "did not end in time" in service.state(ReportedState.FAILED).detail
     assert processes_with("QUORATE_RESOURCE=r\0") == []
+
+
+async def test_node_is_checked_for_the_script_and_its_user() -> None:
+    context = MemoryContext(complete_properties(MANIFEST, {"script": "/no/script", "user": "root"}), World())
+    checks = await GenericScript(context).check_node()
+    assert [(check.property, check.passed) for check in checks] == [("script", False), ("user", True)]

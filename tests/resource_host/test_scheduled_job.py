@@ -258,3 +258,9 @@ def test_schedule_may_be_a_word_of_cron(schedule: str, due_s: float) -> None:
     found = next_run(schedule, UTC, JobRuns(since_s=60.0), 60.0, repeats=False, late_limit_s=0)
     assert found is not None
     assert found.due_s == due_s
+
+
+async def test_node_is_checked_for_the_program_of_the_job_and_its_user() -> None:
+    given = {"schedule": "0 2 * * *", "command_line": "'/bin/sh' -c true", "user": "no-such-user"}
+    checks = await ScheduledJob(MemoryContext(complete_properties(MANIFEST, given), World())).check_node()
+    assert [(check.property, check.passed) for check in checks] == [("command_line", True), ("user", False)]

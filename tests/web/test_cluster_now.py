@@ -10,13 +10,14 @@ from pathlib import Path
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
+from loop_clock import leap
 
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import begin_session, hash_of, new_session
 from quorate.control.groups.group import delete_group, group_offline, group_online
 from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
-from quorate.web.budgets import Budgets
+from quorate.web.budgets import MOST_S, Budgets
 from quorate.web.cluster_now import ClusterNow
 from quorate.web.live import Live
 from quorate.web.service import Service
@@ -98,4 +99,27 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
         while now.note(await anext(changes)) or world.view.position.revision > now.told[1]:
             pass
         assert [group.name for group in (await shown()).groups] == ["db"]
+        views.close()
+
+
+async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
+    world: NodeInMemory, tmp_path: Path
+) -> None:
+    async with Service(tmp_path / "console.sock") as service:
+        budgets, renewals = Budgets(), asyncio.Queue[None]()
+        views = Views(service, budgets, lambda: renewals.put_nowait(None))
+
+        async def groups() -> int:
+            me = await service.read(SESSION, "/v1/me", WhoAmI)
+            return len((await views.read(SESSION, me, "/v1/cluster", ClusterStatus)).groups)
+
+        assert await groups() == 2
+        now_s = asyncio.get_running_loop().time()
+        budgets.add(("/v1/cluster",), now_s - MOST_S, now_s)
+        await make_group(world, "new")
+        assert (await groups(), await groups(), renewals.qsize()) == (2, 2, 0)
+        leap(budgets.wait_s("/v1/cluster"))
+        async with asyncio.timeout(60):
+            await renewals.get()
+        assert (await groups(), renewals.qsize()) == (3, 0)
         views.close()

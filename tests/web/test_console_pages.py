@@ -22,8 +22,9 @@ from quorate.model.enrolment import AuditRecord
 from quorate.model.incident import Incident, IncidentGroup, PhaseDurations
 from quorate.model.membership import MemberRecord
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.resources.probation import digest_of
 from quorate.model.resources.replication import DurabilityRecord, ReplicaFact, ReplicationRecord, Setting
-from quorate.model.resources.workload import GroupSpec
+from quorate.model.resources.workload import GroupSpec, ResourceFact
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.schema.resources import ResourceChange
@@ -281,6 +282,16 @@ async def test_viewer_sees_consequences_but_the_button_is_off(browser: Browser) 
         assert "Only somebody who may make this change can see them." in page
         assert page.count(f"needs the role {role}") == 1
         assert re.search(r'value="it" disabled>', page)
+
+
+async def test_resource_without_news_is_shown_with_its_first_property(browser: Browser) -> None:
+    await browser.person("ann", "viewer")
+    await browser.sign_in("ann")
+    world, group = browser.world, browser.world.group_id("web")
+    (site,) = world.view.resources_of[group].values()
+    proven = {site.id: ResourceFact(state="online", proven_digests=(digest_of(site),))}
+    await world.put((keys.fact_group(1, group), replace(world.view.facts[1, group].record, resources=proven)))
+    assert "site</a><p>/bin/sleep 9</p>" in (await browser.http.get("/groups/web")).text
 
 
 async def test_group_without_failover_target_shows_what_would_help(browser: Browser) -> None:

@@ -135,12 +135,12 @@ def _make_endpoint(
                 raise Refused([error("view_without_text", where="accept")])
             check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
         data = await _receive_body(request, route.max_body_bytes)
-        limited = context_for(caller, context)
+        limited, ask = context_for(caller, context), _make_ask(forwarder, caller)
         demands_preview = bool(request.query_params.get("if_preview")) and not is_preview
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if demands_preview:  # the node that stops does not know what the caller has seen
                 await _demand_preview(
-                    context, route, Call(limited, caller, request.path_params, {}, NoInput()), request
+                    context, route, Call(limited, caller, request.path_params, {}, NoInput(), ask), request
                 )
                 demands_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
@@ -150,7 +150,7 @@ def _make_endpoint(
         # killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
         body = await in_thread(read_body, data, route.input_type) if large else read_body(data, route.input_type)
-        call = Call(limited, caller, request.path_params, request.query_params, body, _make_ask(forwarder, caller))
+        call = Call(limited, caller, request.path_params, request.query_params, body, ask)
         if route.handler in ONE_CHANGE:
             call = replace(call, on_made=departure.allow)  # the rest of the request only waits
 

@@ -45,12 +45,6 @@ The method is GET if the body is empty, and POST otherwise.
 """
 
 
-async def ask_no_node(node: NodeSpec, path: str, body: bytes) -> bytes | None:
-    """Return None, as if the node did not answer. A call that can ask no other node uses this function."""
-    del node, path, body
-    return None
-
-
 class NoInput(Value, frozen=True, kw_only=True):
     """The input of a route that needs no input."""
 
@@ -80,7 +74,7 @@ class Call(LocalValue, Generic[I]):
     path: Mapping[str, str]
     query: Mapping[str, str]
     body: I
-    ask: AskNode = ask_no_node
+    ask: AskNode
     """Asks another node for data that only that node has."""
     on_made: Callable[[], None] | None = None
     """Called when `run_change` has made its change, and only waits for the effect."""

@@ -17,6 +17,7 @@ from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.registered_types import nodes_know_type, register_type, unregister_type
 from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
+from quorate.control.execution.resource_types import NO_TYPES
 from quorate.control.execution.wait import wait_for
 from quorate.control.groups.resource import delete_resource
 from quorate.control.queries.resource_types import list_types
@@ -29,7 +30,7 @@ from quorate.model.resources.type_reports import TypesFact
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, store_types
-from quorate.resources.loading.own_types import types_folder
+from quorate.resources.loading.own_types import TypeUnusable, manifest_in_code, types_folder
 from quorate.schema.resource_types import TypeCode
 
 CODE = """
@@ -257,3 +258,19 @@ def test_command_refuses_a_file_that_cannot_be_a_type(
 ) -> None:
     (tmp_path / name).write_bytes(content)
     assert words in line.run("type", "register", str(tmp_path / name), status=2)
+
+
+def test_manifest_is_read_only_from_code_that_has_a_type_of_that_name() -> None:
+    assert manifest_in_code("own", CODE.encode()).name == "own"
+    with pytest.raises(TypeUnusable, match="has the name other, but only own"):
+        manifest_in_code("other", CODE.encode())
+    with pytest.raises(TypeUnusable, match=r"own\.py cannot be loaded: SystemExit"):
+        manifest_in_code("own", b"raise SystemExit(0)")
+
+
+async def test_node_without_a_catalogue_knows_no_type_and_registers_none(cluster: NodeInMemory) -> None:
+    cluster.types = NO_TYPES
+    (problem,) = await problems_of(cluster, run(cluster, register(CODE)))
+    assert "this node has no resource type own" in problem.what
+    assert (NO_TYPES.find("ip_address"), NO_TYPES.names(), NO_TYPES.search("")) == (None, (), ())
+    assert NO_TYPES.objection("ip_address", "address", {}) is None

@@ -87,6 +87,13 @@ async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp
         )
         assert (show_node(world, "node3").state, explain_node_view(world, "node3").state) == ("in_quarantine",) * 2
 
+        def told() -> list[str]:
+            return [problem.code for problem in cluster_status(world).problems if problem.where == "node.node3"]
+
+        assert told() == ["node_quarantined"]
+        await world.put((keys.member(2), replace(record, node=2, incarnation="2.a")))
+        assert told() == ["quarantine_suspended"], "the quorum needs the node"
+
 
 @pytest.mark.conformance("ND-20")
 async def test_clear_quarantine_ends_the_quarantine_of_a_node_at_once(tmp_path: Path) -> None:

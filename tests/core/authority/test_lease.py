@@ -114,6 +114,17 @@ def test_coordinator_that_released_its_role_does_not_act_again_in_that_epoch() -
     assert lease.valid(2.1)
 
 
+def test_only_the_coordinator_releases_its_role_and_it_keeps_its_lease() -> None:
+    lease, other = leader(), member()
+    lease.renew(Renewal("1.a", 4, 0.9), 1.0)
+    assert lease.acting(1.0)
+    lease.release_role()
+    other.release_role()
+    assert (lease.released_epoch, other.released_epoch) == (4, 0)
+    assert not lease.acting(1.0)
+    assert lease.valid(1.0)
+
+
 def test_node_with_a_hung_service_gets_its_lease_from_the_next_coordinator() -> None:
     lease = leader()
     lease.renew(Renewal("1.a", 4, 0.9), 1.0)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import datetime as dt
+import json
 import ssl
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext, logged
 
@@ -15,6 +17,7 @@ from quorate.adapters import pki
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.certificates import read_certificate
+from quorate.cli.main import main
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.model.problems import Refused
@@ -127,3 +130,14 @@ async def _shown(port: int) -> bytes:
     writer.transport.abort()
     assert isinstance(shown, bytes)
     return shown
+
+
+def test_command_renews_the_certificate_although_nothing_is_due(file_paths: FilePaths) -> None:
+    certificate, environment = file_paths.pki / key_names.NODE, {"QUORATE_ROOT": str(file_paths.root)}
+    first = certificate.read_bytes()
+    told = CliRunner().invoke(main, ["node", "renew-certificate"], env=environment)
+    assert told.stdout.startswith("the certificate of this node is renewed: "), told.output
+    second = certificate.read_bytes()
+    told = CliRunner().invoke(main, ["node", "renew-certificate", "--json"], env=environment)
+    assert json.loads(told.stdout)["renewed"]
+    assert len({first, second, certificate.read_bytes()}) == 3

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
-from in_memory.task_context import REPORT
+from in_memory.task_context import REPORT, GivenContext
 from loop_clock import pass_time
 
 from quorate.core.authority import purposes
@@ -26,9 +26,11 @@ from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, KeyValue, Position, Put
 from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, ResourceFact, ResourceSpec
+from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.node.service.decisions.outputs import SHARED, HostCommand, NeedHost, StoreRequest
 from quorate.node.service.hosts import HostConnections
+from quorate.node.service.run_loop import RunLoop
 from quorate.wire import host_channel as channel
 from quorate.wire.sentinel_channel import EndProcess
 
@@ -430,7 +432,8 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
         for other in (ELSEWHERE, STOPS):
             loop.view.apply(Position(1, 90), [Change(f"{keys.ASSIGNMENT}g", encode(other), 90 + other.number)])
             assert not loop.is_command_valid(command, 1.0)
-        loop.command_not_sent(command.spec, "no such file")
+        run_loop = RunLoop(GivenContext(loop.view, node=2), loop, DecisionLog(loop.view))
+        run_loop.command_not_sent(command.spec, "no such file")
         waits = loop.runs["g"].resources["server"]
         assert (waits.state, waits.requested_state, waits.detail) == ("failed", "", "no such file")
         loop.command_not_sent(command.spec, "")
