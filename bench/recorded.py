@@ -95,8 +95,7 @@ def main() -> None:
     parser.add_argument("--only", default="")
     options = parser.parse_args()
     prefer_own_programs()
-    with new_cluster(options.profile) as cluster:
-        cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=0", "expulsion_limit=100")
+    with new_cluster(options.profile, systemd=True) as cluster:
         cluster.scenario.cli(1, "group", "set", GROUP, "failover_threshold=1000", "auto_failback_type=0")
         start_ms = server_start_ms()
         time.sleep(RECORDING_S)

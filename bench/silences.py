@@ -31,11 +31,11 @@ LONG_LEASE_S, STALL_S = 35, 30
 
 
 @contextlib.contextmanager
-def new_cluster(profile: str) -> Iterator[Cluster]:
+def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
     """Run three nodes, and a web server on one of them."""
     clear(default_folder(LAB))
     try:
-        scenario = Scenario(Lab.make(LAB, len(NODES), profile, namespaces=True), lambda _: None)
+        scenario = Scenario(Lab.make(LAB, len(NODES), profile, namespaces=True, systemd=systemd), lambda _: None)
         scenario.bring_up()
         scenario.make_group()
         yield Cluster(scenario)

@@ -50,8 +50,14 @@ chmod 755 /run/service"""
 
 IMAGE: Final = """mkdir -p /run/image/bin /etc/containers; cp /bin/busybox /run/image/bin/sleep
 printf '[storage]\\ndriver="vfs"\\nrunroot="/run/podman"\\ngraphroot="/run/images"\\n' >/etc/containers/storage.conf
-mount --make-rshared /; mount -t cgroup2 none /sys/fs/cgroup
+mount --make-rshared /
+cat >/run/own-crun <<'END'
+#!/bin/sh
+exec unshare --mount sh -c 'mount -t cgroup2 none /sys/fs/cgroup && exec /usr/bin/crun "$@"' crun "$@"
+END
+chmod 755 /run/own-crun; printf '[engine.runtimes]\\ncrun=["/run/own-crun"]\\n' >/etc/containers/containers.conf
 tar --create --directory /run/image . | podman import --quiet - localhost/box:1"""
+"""crun refuses control groups of version 1 beside version 2, so it gets a view with version 2 alone."""
 
 GUEST: Final = """cat >/run/guest.xml <<END
 <domain type="qemu"><name>guest</name><memory unit="MiB">32</memory><os><type arch="x86_64">hvm</type></os></domain>

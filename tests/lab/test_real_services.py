@@ -237,7 +237,7 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: La
         kept = processes(lab, b"sleep\x0086427", b"nginx: ", b"sleep\x0086431")
         with frozen_by_a_silence(lab, kept, 5.0):
             shell(lab, 3, "systemctl daemon-reload")  # as an upgrade of any package does
-        until("the incident is recorded", lambda: "went on" in str(shown(lab, "incident", "show")), LIMIT_S)
+        until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")), LIMIT_S)
         assert all(map(can_run, kept))
         assert {(one["state"], one["restarts"]) for one in shown(lab, "resource", "list")["resources"]} == {
             ("online", 0)

@@ -123,3 +123,9 @@ def test_nothing_is_frozen_if_only_its_type_can_undo_a_change(node: Node) -> Non
     with pytest.raises(CannotSuspend, match="only the type of resource route"):
         node.suspend()
     assert not node.is_frozen
+
+
+def test_nothing_counts_as_frozen_if_the_control_group_cannot_be_found(node: Node) -> None:
+    node.group.rename(node.group.with_name("hidden"))
+    with pytest.raises(CannotSuspend, match="another mount hides it"):
+        node.suspend()

@@ -100,7 +100,8 @@ class Freezer:
         self._kept = {group: self._resources_of.get(group, ()) for group in groups}
         with kernel.killed_at(by):
             self._frozen_at = boot_time_s()
-            control_groups.freeze(self._group, frozen=True)
+            if not control_groups.freeze(self._group, frozen=True):
+                raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             self._stop_programs()
             if not addresses_are_blocked:
                 self._remove_addresses()
