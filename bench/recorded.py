@@ -3,8 +3,7 @@
     sudo .venv/bin/python bench/recorded.py [--profile default] [--only WORD]
 
 Each kind of drill and lab failure hits the owner of the web server once. The recorded time is the growth of the
-downtime in `quorate availability`. The cluster counts a program without a health check as online from its start, so
-the start of the web server is subtracted from the client's time.
+downtime in `quorate availability`.
 """
 
 from __future__ import annotations
@@ -22,7 +21,6 @@ from other_clusters import NODES
 from quorate.lab import outages
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, TARGET, prefer_own_programs
-from server_start import server_start_ms
 from silences import new_cluster
 
 FAULT_S = 5.0
@@ -36,6 +34,12 @@ def faults(cluster: Cluster) -> dict[str, Callable[[], object]]:
 
     def drill(*words: str) -> Callable[[], object]:
         return lambda: cluster.scenario.cli("node1", "drill", *words, "--wait", "--timeout-s", "120")
+
+    def power_off(*nodes: str) -> None:
+        for one in nodes:
+            lab.freeze(one)  # switching a machine off takes the lab up to a second
+        for one in nodes:
+            lab.power_off(one)
 
     return {
         "drill crash": drill("crash", "server"),
@@ -51,8 +55,8 @@ def faults(cluster: Cluster) -> dict[str, Callable[[], object]]:
         "owner cut off from the nodes only": lambda: lab.cut(node, "others", networks=("a", "b")),
         "silence of all networks": lab.silence,
         "silence of the cluster networks": lambda: lab.silence(("a", "b")),
-        "power loss of the other nodes": lambda: [lab.power_off(other) for other in cluster.others(node)],
-        "power loss of all nodes": lambda: [lab.power_off(one) for one in NODES],
+        "power loss of the other nodes": lambda: power_off(*cluster.others(node)),
+        "power loss of all nodes": lambda: power_off(*NODES),
     }
 
 
@@ -62,23 +66,21 @@ def recorded(cluster: Cluster) -> tuple[float, int]:
     return 1000 * group["interrupted_s"], len(listed(cluster, "node1", "incidents", "incident", "list"))
 
 
-def compare(cluster: Cluster, name: str, fault: Callable[[], object], start_ms: float) -> None:
+def compare(cluster: Cluster, name: str, fault: Callable[[], object]) -> None:
     """Cause a failure and end it. Report the difference of both times, and the number of incidents."""
     scenario = cluster.scenario
     before_ms, known = recorded(cluster)
     scenario.record_path.unlink(missing_ok=True)
     with probing(cluster.lab, TARGET, scenario.record_path):
         time.sleep(0.5)
-        kept = scenario.server_pid(cluster.lab.machine(PREFERRED_NODE))
         fault()
         time.sleep(0.0 if name.startswith("drill") else FAULT_S)
         if cluster.lab.backend.is_on(cluster.lab.machine(PREFERRED_NODE)):
             cluster.lab.unfreeze(PREFERRED_NODE)
         cluster.restore()
         time.sleep(RECORDING_S)
-    found = [one.length_ms for one in outages.outages(outages.read(scenario.record_path)) if one.is_certain]
-    is_kept = kept == scenario.server_pid(cluster.lab.machine(PREFERRED_NODE))
-    seen_ms = sum(found) - (0.0 if is_kept else len(found) * start_ms)
+    found = [one.length_ms for one in outages.outages(outages.read(scenario.record_path)) if one.failed]
+    seen_ms = sum(found)
     after_ms, incidents = recorded(cluster)
     name, note = (
         f"{name} [{cluster.lab.plan.profile}]",
@@ -96,12 +98,11 @@ def main() -> None:
     options = parser.parse_args()
     prefer_own_programs()
     with new_cluster(options.profile, systemd=True) as cluster:
-        cluster.scenario.cli(1, "group", "set", GROUP, "failover_threshold=1000", "auto_failback_type=0")
-        start_ms = server_start_ms()
+        cluster.scenario.cli(1, "group", "set", GROUP, "failover_threshold=1000")
         time.sleep(RECORDING_S)
         for name, fault in faults(cluster).items():
             if any(word in name for word in options.only.split(",")):
-                compare(cluster, name, fault, start_ms)
+                compare(cluster, name, fault)
 
 
 if __name__ == "__main__":

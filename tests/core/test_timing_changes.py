@@ -12,7 +12,7 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import with_times
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
 from quorate.core.incidents.lapses import REPORT_DELAY_S, OwnLapses, interrupted_s
-from quorate.core.quorum.member_timings import is_settled, must_restart
+from quorate.core.member_timings import is_settled, must_restart
 from quorate.core.suspend_limits import note_suspended, obstacle
 from quorate.core.timing_advice import lease_advice, takeover_bound_s
 from quorate.model import keys
@@ -94,9 +94,15 @@ def written(cluster: Cluster, lapses: OwnLapses, now: float) -> LapsesFact:
     return fact
 
 
-def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed_group() -> None:
+@pytest.mark.parametrize(("packets", "outage_s"), [((7, 7), 4.0), ((7, 90), 2.6)])
+def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed_group(
+    packets: tuple[int, int], outage_s: float
+) -> None:
+    """If packets still arrive, the clients were served until the lease ended."""
     cluster = with_groups()
-    lapses, other = OwnLapses(2, cluster.view), Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapses = OwnLapses(2, cluster.view, iter(packets).__next__)
+    other = Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapses.note(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
     lapses.note(replace(REPORT, now=9.0, lapsed_at=9.0, suspended=("calm",), heard=(other,)), WALL_S + 9.0)
     assert lapses.fact(10.0, WALL_S + 10.0) is None
     back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(replace(other, silent=False, at=11.6),))
@@ -104,7 +110,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     resumption = written(cluster, lapses, 11.6 + REPORT_DELAY_S).resumption
     assert resumption is not None
     assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)
-    assert interrupted_s(cluster.view, resumption) == 4.0
+    assert interrupted_s(resumption) == outage_s
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
     assert advice.what == (
         "node n2 heard no other node for up to 4.0 s, 1 time in the last 30 days; with a lease of 6 s no group would "
@@ -114,7 +120,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
 
 def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:
     cluster = with_groups()
-    lapses = OwnLapses(2, cluster.view)
+    lapses = OwnLapses(2, cluster.view, int)
     for at, stalled_s in enumerate((0.0, 2.4, 0.5, 2.0)):
         lapses.note(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
     written(cluster, lapses, 5.0)

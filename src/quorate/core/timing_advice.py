@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import math
+from itertools import combinations
 from typing import Final
 
+from quorate.core.authority.heartbeat_intervals import REACHES, Reach, reach_of
 from quorate.core.authority.timings import LONGEST_LEASE_S, PROFILES, Timings
 from quorate.core.cluster_view import ClusterView
+from quorate.core.network.discovery import locations_of, networks_without_heartbeats, settings_of
 from quorate.core.quorum.votes import has_majority
 from quorate.core.reasons import node_name
 from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
+from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.shown_text import counted
@@ -18,6 +22,30 @@ MEMBER_START_S: Final = 1.5
 """The time that a takeover allows for the start of another member of the database, in seconds."""
 RESERVE: Final = 1.5
 """A recommended lease is so many times as long as the longest pause."""
+
+
+def pairs_by_distance(view: ClusterView) -> dict[Reach, tuple[tuple[int, int], ...]]:
+    """Return the pairs of nodes for each distance: same subnet, no common subnet, or different sites."""
+    locations = locations_of(
+        (known.record for _, known in sorted(view.nodes.items())), networks_without_heartbeats(view)
+    )
+    found: dict[Reach, list[tuple[int, int]]] = {distance: [] for distance in REACHES}
+    for one, other in combinations(sorted(locations), 2):
+        found[reach_of(locations[one], locations[other])].append((one, other))
+    return {distance: tuple(pairs) for distance, pairs in found.items()}
+
+
+def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
+    """Return the timings from which the takeover bound follows.
+
+    The heartbeat interval is that of the two nodes which send heartbeats to each other least often.
+    """
+    settings = settings_of(cluster)
+    heartbeat_intervals = [
+        settings.timings(distance).pace for distance, pairs in pairs_by_distance(view).items() if pairs
+    ]
+    base = settings.timings()
+    return base.at(heartbeat_intervals[0].calmest(*heartbeat_intervals[1:])) if heartbeat_intervals else base
 
 
 def takeover_bound_s(view: ClusterView, timings: Timings) -> float:

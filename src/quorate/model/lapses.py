@@ -24,7 +24,7 @@ class Resumption(Value, frozen=True, kw_only=True):
     suspended_ms: int
     """The time from the end of the lease until the node resumed."""
     since_heard_ms: int = 0
-    """The time from the last heartbeat of another node until the node resumed; 0 if there was no silence."""
+    """The time from the last heartbeat of another node until the node resumed; 0 if any packets still arrived."""
     silent_ms: int = 0
     """The time in which the node heard no other node; 0 if it heard one all the time, or if none came back."""
     frozen: tuple[str, ...] = ()

@@ -158,7 +158,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     profile: ProfileName = "default"
     settled_profile: str = ""
     """The profile that was in force before the last change of `profile`, until the database has followed. Then it is
-    the same as `profile` (`core.quorum.member_timings`)."""
+    the same as `profile` (`core.member_timings`)."""
     lease_ms: int = 0
     networks: dict[str, str] = {}
     """The subnet of each network between the nodes, by name. Every node must have an address in every subnet."""

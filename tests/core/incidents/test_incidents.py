@@ -15,6 +15,7 @@ from quorate.core.incidents.timeline import STAYS_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.incident import Incident, incident_sort_key
+from quorate.model.lapses import LapsesFact, Resumption
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.records import Change, Position
@@ -123,6 +124,32 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     seen.said("g", 11.0)
     seen.see(10.0 + REPORTS_S, [])  # other nodes could have had the same trouble
     assert 3000 <= seen.one().duration_ms <= 3000 + (1000 * timings.takeover_bound_s + 1 if asked else 0)
+
+
+def test_silence_is_recorded_once_although_nodes_see_the_reports_in_another_order() -> None:
+    seen, other = Watched(), IncidentRecorder()
+    cluster = seen.cluster
+    other.update(cluster.view, None, 0.0, WALL_S)
+    for node in (3, 2, 1):
+        resumption = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300)
+        cluster.put(keys.fact(node, "lapses"), LapsesFact(resumption=resumption))
+        seen.see(20.0, [keys.fact(node, "lapses")])
+    other.update(cluster.view, None, 20.0, WALL_S + 20.0)
+    assert len(other.ended.keys() - {seen.one().id}) == 1
+    cluster.put(keys.INCIDENT + seen.one().id, seen.one())
+    other.update(cluster.view, None, 21.0, WALL_S + 21.0)
+    assert not other.ended
+
+
+def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_incident() -> None:
+    seen = Watched()
+    seen.cluster.member(1, incarnation_id="b")
+    seen.see(10.0, [keys.member(1)])
+    seen.down(2, 12.0)
+    seen.decided("g", 12.1)
+    seen.said("g", 12.2)
+    seen.down(3, 14.0)
+    assert seen.one().sentence.startswith("nodes n1, n2, n3 failed (")
 
 
 def test_same_incident_has_the_same_id_for_every_observer() -> None:

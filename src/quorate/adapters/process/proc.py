@@ -56,3 +56,12 @@ def start_time_ticks(pid: int) -> int:
     Raises OSError. The start time distinguishes the process from a later one with the same pid.
     """
     return int(stat_fields(pid)[19])
+
+
+def received_packets() -> int:
+    """Return how many packets all network interfaces but loopback have received; 0 if the kernel does not say."""
+    try:
+        lines = [line.rpartition(":") for line in Path("/proc/self/net/dev").read_text().splitlines()[2:]]
+    except OSError:
+        return 0
+    return sum(int(counters.split()[1]) for name, _, counters in lines if name.strip() != "lo")

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.queries.heartbeats import slowest_timings
 from quorate.core.authority.heartbeat_intervals import REACHES, Reach
 from quorate.core.authority.timings import PROFILES, in_force
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import settings_of
-from quorate.core.timing_advice import takeover_bound_s
+from quorate.core.timing_advice import slowest_timings, takeover_bound_s
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning

@@ -5,25 +5,12 @@
 
 from __future__ import annotations
 
-from itertools import combinations
-
-from quorate.core.authority.heartbeat_intervals import REACHES, Reach, reach_of
-from quorate.core.authority.timings import Timings
+from quorate.core.authority.heartbeat_intervals import REACHES
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.discovery import locations_of, networks_without_heartbeats, settings_of
+from quorate.core.network.discovery import settings_of
+from quorate.core.timing_advice import pairs_by_distance
 from quorate.model.nodes import ClusterSpec
 from quorate.schema.objects import HeartbeatIntervalsView
-
-
-def pairs_by_distance(view: ClusterView) -> dict[Reach, tuple[tuple[int, int], ...]]:
-    """Return the pairs of nodes for each distance: same subnet, no common subnet, or different sites."""
-    locations = locations_of(
-        (known.record for _, known in sorted(view.nodes.items())), networks_without_heartbeats(view)
-    )
-    found: dict[Reach, list[tuple[int, int]]] = {distance: [] for distance in REACHES}
-    for one, other in combinations(sorted(locations), 2):
-        found[reach_of(locations[one], locations[other])].append((one, other))
-    return {distance: tuple(pairs) for distance, pairs in found.items()}
 
 
 def view_heartbeat_intervals(view: ClusterView, cluster: ClusterSpec) -> tuple[HeartbeatIntervalsView, ...]:
@@ -43,16 +30,3 @@ def view_heartbeat_intervals(view: ClusterView, cluster: ClusterSpec) -> tuple[H
             )
         )
     return tuple(shown)
-
-
-def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
-    """Return the timings from which the takeover bound follows.
-
-    The heartbeat interval is that of the two nodes which send heartbeats to each other least often.
-    """
-    settings = settings_of(cluster)
-    heartbeat_intervals = [
-        settings.timings(distance).pace for distance, pairs in pairs_by_distance(view).items() if pairs
-    ]
-    base = settings.timings()
-    return base.at(heartbeat_intervals[0].calmest(*heartbeat_intervals[1:])) if heartbeat_intervals else base

@@ -22,7 +22,7 @@ from quorate.control.queries.blocked import (
     stop_problems,
 )
 from quorate.control.queries.failures import failure_problems, outage_problems
-from quorate.control.queries.heartbeats import slowest_timings, view_heartbeat_intervals
+from quorate.control.queries.heartbeats import view_heartbeat_intervals
 from quorate.control.queries.networks import view_networks
 from quorate.control.queries.objects import list_groups, list_nodes
 from quorate.control.queries.path_problems import joining_problem, path_problems
@@ -45,6 +45,7 @@ from quorate.core.explain.remedies import (
 )
 from quorate.core.explain.replicas import failing_replicas
 from quorate.core.forecast.no_failover_target import find_groups_without_target
+from quorate.core.member_timings import can_spare, outdated_members
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.membership.quarantine import Quarantine, is_needed, quarantine
 from quorate.core.membership.versions import (
@@ -57,10 +58,9 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.member_timings import can_spare, outdated_members
 from quorate.core.quorum.outlook import quorum_status, storage_objection, storage_problem, voter_name
 from quorate.core.reasons import node_name
-from quorate.core.timing_advice import lease_advice, takeover_bound_s
+from quorate.core.timing_advice import lease_advice, slowest_timings, takeover_bound_s
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, error, warning

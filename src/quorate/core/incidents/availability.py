@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.incidents.interruptions import InterruptionRecorder, online_since_s
+from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder, online_since_s
 from quorate.model.availability import (
     NOT_COUNTED,
     CauseTotal,
@@ -25,6 +25,8 @@ LONG_S: Final = 60.0
 """An interruption that has lasted for this time, in seconds, is recorded before it ends."""
 SEEN_INTERVAL_S: Final = 60.0
 """How often the coordinator records that it works, in seconds."""
+SAME_END_S: Final = 0.5
+"""Two nodes see the end of one interruption within so many seconds."""
 GAP_S: Final = 150.0
 """If no coordinator has recorded this for so long, in seconds, the cluster had lost its majority."""
 SETTLING_S: Final = 120.0
@@ -86,7 +88,7 @@ def changed_records(
         return made.get(group) or known[group]
 
     for one in recorder.ended:
-        if one.group in view.groups and one.until_s > present(one.group).until_s:
+        if one.group in view.groups and _is_new(one, present(one.group)):
             made[one.group] = with_interruption(present(one.group), one.interruption, one.until_s, month_of)
     for group in view.groups:
         record, now = present(group), recorder.open.get(group)
@@ -97,6 +99,13 @@ def changed_records(
             since_s = max(now.since_s, record.until_s)
             made[group] = replace(record, open=Interruption(since_s=since_s, cause=now.cause))
     return made
+
+
+def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
+    """Return False if the record has this interruption. A former coordinator can have seen its end a moment earlier."""
+    return one.until_s > record.until_s + (
+        SAME_END_S if one.interruption.since_s < record.until_s - SAME_END_S else 0.0
+    )
 
 
 def note_lost_majority(

@@ -82,7 +82,7 @@ class InterruptionRecorder:
     def _add_suspension(self, view: ClusterView, node: int, resumption: Resumption, wall_s: float) -> None:
         """Add the time in which a node without a lease ran none of its groups. It can report that only afterwards."""
         resumed_s = wall_s - resumption.ago_ms / 1000
-        made = Interruption(since_s=resumed_s - interrupted_s(view, resumption), cause="suspension")
+        made = Interruption(since_s=resumed_s - interrupted_s(resumption), cause="suspension")
         for group in (*resumption.frozen, *resumption.killed):
             now = self.open.get(group)
             if now is None:

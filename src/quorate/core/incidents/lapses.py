@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from quorate.core.authority.messages import Report
@@ -28,6 +29,8 @@ class _Suspension(MutableState):
     """When the last heartbeat before the suspension arrived; 0.0 if this node still heard another one."""
     boots: frozenset[str]
     """The boots of the nodes that were silent. A node that comes back after a reboot had not been cut off."""
+    was_reached: bool = False
+    """True if packets arrived although all nodes were silent. Then clients were served until the lease ended."""
     frozen: tuple[str, ...] = ()
     heard_again_at: float = 0.0
     resumed_at: float = 0.0
@@ -37,8 +40,9 @@ class _Suspension(MutableState):
 class OwnLapses:
     """Follows the reports of this node's sentinel, and makes the fact about its suspensions and stalls."""
 
-    def __init__(self, node: int, view: ClusterView) -> None:
-        self._node, self._view = node, view
+    def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
+        self._node, self._view, self._received_packets = node, view, received_packets
+        self._received_when_alone: int | None = None
         self._last: _Suspension | None = None
         self._pauses: list[Pause] = []
         """The pauses that the database does not have yet."""
@@ -49,11 +53,14 @@ class OwnLapses:
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(Pause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
         self._stalled_at = report.stalled_at
+        is_alone = bool(report.heard) and all(one.silent for one in report.heard)
+        if not is_alone or self._received_when_alone is None:
+            self._received_when_alone = self._received_packets() if is_alone else None
         if report.suspended is not None and (self._last is None or self._last.since != report.lapsed_at):
-            is_alone = all(one.silent for one in report.heard)
-            last_heard_at = max((one.at for one in report.heard), default=0.0) if is_alone else 0.0
+            last_heard_at = max(one.at for one in report.heard) if is_alone else 0.0
             boots = frozenset(one.boot_id for one in report.heard)
-            self._last = _Suspension(report.incarnation, report.lapsed_at, last_heard_at, boots)
+            was_reached = not is_alone or self._received_packets() != self._received_when_alone
+            self._last = _Suspension(report.incarnation, report.lapsed_at, last_heard_at, boots, was_reached)
         last = self._last
         if last is None or last.resumption is not None:
             return
@@ -108,7 +115,7 @@ class OwnLapses:
             at_s=round(at_s, 3),
             ago_ms=0,
             suspended_ms=_ms(last.resumed_at - last.since),
-            since_heard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence else 0,
+            since_heard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence and not last.was_reached else 0,
             silent_ms=_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
             frozen=tuple(group for group in owned if group in last.frozen),
             killed=tuple(group for group in owned if group not in last.frozen),
@@ -130,13 +137,9 @@ class NewResumptions:
         )
 
 
-def interrupted_s(view: ClusterView, resumption: Resumption) -> float:
-    """Return how long clients missed the frozen groups, in seconds.
-
-    Clients notice a silence from its beginning, unless they have a network of their own.
-    """
-    has_own = any(known.record.role == "client" for known in view.networks.values())
-    return max(resumption.suspended_ms, 0 if has_own else resumption.since_heard_ms) / 1000
+def interrupted_s(resumption: Resumption) -> float:
+    """Return how long clients missed the frozen groups, in seconds."""
+    return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
 def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:

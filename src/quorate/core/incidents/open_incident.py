@@ -109,6 +109,10 @@ class OpenIncident:
     """The nodes whose incarnations have ended."""
     resumed: dict[int, Resumption] = field(default_factory=dict)
     """The nodes that were suspended and went on."""
+    revisions: set[str] = field(default_factory=set)
+    """The changes that named its nodes. A node that saw them in another order has chosen another one as the id."""
+    is_new_start: bool = False
+    """True if the coordinator had to form the cluster again, so that the nodes which are still missing failed, too."""
     lapsed_s: float | None = None
     """When a node of the incident lost its lease although its machine ran. Other nodes may report the same cause."""
     settled_s: float = 0.0

@@ -60,6 +60,8 @@ class IncidentRecorder:
         self.ended: dict[str, Incident] = {}
         """Incidents that have ended but are not in the database yet, by id."""
         self._open: dict[str, OpenIncident] = {}
+        self._revisions: dict[str, set[str]] = {}
+        """The other ids that each ended incident can have in the database."""
         self._members: dict[int, MemberRecord] = {}
         self._suspected: dict[int, SeenSuspicion] = {}
         self._failing: dict[str, tuple[float, str, str]] = {}
@@ -114,8 +116,9 @@ class IncidentRecorder:
                 known.unsettled_groups if not kept or nodes or resumptions else known.unsettled_groups & groups,
             )
         self._remember(view, view.assignments.keys() | self._owned.keys() if kept is None else groups)
-        for seen in self.ended.keys() & view.incidents.keys():
-            del self.ended[seen]
+        for own in list(self.ended):
+            if not view.incidents.keys().isdisjoint({own, *self._revisions[own]}):
+                del self.ended[own], self._revisions[own]
 
     def _remember(self, view: ClusterView, groups: Iterable[str]) -> None:
         for group in list(groups):
@@ -176,6 +179,11 @@ class IncidentRecorder:
         made = self._with_same_cause(view, member.node, began_s, has_run=has_run)
         made = made or OpenIncident(incident, "node_lost", member.node, proof_text, began_s, max(began_s, detected_s))
         made.lost.append(member.node)
+        made.revisions.add(incident)
+        coordinator = view.authority.coordinator
+        if proof == "replaced" and coordinator is not None and coordinator.record.node == member.node:
+            made.is_new_start = True
+            made.waits_until_s = now_s + REPORTS_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
         made.began_s, made.settled_s = min(made.began_s, began_s), now_s
         if has_run:
             made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORTS_S)
@@ -210,18 +218,19 @@ class IncidentRecorder:
         for known in self._open.values():
             apart_s = SAME_CAUSE_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
             is_new = known.cause != "resource_failed" and node not in (*known.lost, *known.resumed)
-            if is_new and abs(known.began_s - began_s) <= apart_s:
+            if is_new and (abs(known.began_s - began_s) <= apart_s or known.is_new_start):
                 return known
         return None
 
     def _add_resumption(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
         """Add a node that was suspended to the incident of its cause, or open one."""
         resumed_s = now_s - resumption.ago_ms / 1000
-        began_s, lapsed_s = resumed_s - interrupted_s(view, resumption), resumed_s - resumption.suspended_ms / 1000
+        began_s, lapsed_s = resumed_s - interrupted_s(resumption), resumed_s - resumption.suspended_ms / 1000
         made = self._with_same_cause(view, node, began_s, has_run=True)
         made = made or OpenIncident(
             self._free_id(view.lapses[node].revision), "suspension", node, "", began_s, lapsed_s
         )
+        made.revisions.add(str(view.lapses[node].revision))
         made.cause = "suspension" if resumption.silent_ms else made.cause
         made.resumed[node], made.lapsed_s = resumption, lapsed_s
         made.began_s, made.settled_s = min(made.began_s, began_s), max(made.settled_s, resumed_s)
@@ -328,9 +337,10 @@ class IncidentRecorder:
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]
-        self.ended[known.id] = known.record(view, now_s, wall_s)
+        self.ended[known.id], self._revisions[known.id] = known.record(view, now_s, wall_s), known.revisions
         while len(self.ended) > ENDED_KEPT:
-            del self.ended[next(iter(self.ended))]
+            oldest = next(iter(self.ended))
+            del self.ended[oldest], self._revisions[oldest]
 
 
 def _failed_before(view: ClusterView) -> dict[str, int]:

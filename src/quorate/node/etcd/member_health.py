@@ -20,9 +20,9 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
 from quorate.adapters.process.proc import start_time_ticks
+from quorate.core.member_timings import is_changing, wanted_election_ms
 from quorate.core.quorum.member_age import LogAhead, OlderLog
 from quorate.core.quorum.member_health import MemberHealth, compare_data, durations, line_with_cause, port_words
-from quorate.core.quorum.member_timings import is_changing, wanted_election_ms
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberFact

@@ -1,10 +1,10 @@
-"""Restart this node's database member with the timings of another profile (`core.quorum.member_timings`)."""
+"""Restart this node's database member with the timings of another profile (`core.member_timings`)."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.quorum.member_timings import is_changing, is_settled, must_restart, wanted_election_ms
+from quorate.core.member_timings import is_changing, is_settled, must_restart, wanted_election_ms
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, guard

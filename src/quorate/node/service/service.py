@@ -16,6 +16,7 @@ import sys
 
 from quorate.adapters.alerts import RealAlertSender
 from quorate.adapters.fencing import InstalledAgents
+from quorate.adapters.process.proc import received_packets
 from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
@@ -53,7 +54,11 @@ class Service:
         """Create all parts of the service. Raises Refused if the settings or files of the node are wrong."""
         self.context = context = load_context(file_paths)
         self.decisions = decisions = ServiceDecisions(
-            context.membership, view=context.view, wall_s=context.wall_time_s, now=boot_time_s()
+            context.membership,
+            view=context.view,
+            wall_s=context.wall_time_s,
+            now=boot_time_s(),
+            received_packets=received_packets,
         )
         decision_log = DecisionLog(context.view)
         self._run_loop = run_loop = RunLoop(context, decisions=decisions, log=decision_log)

@@ -56,6 +56,7 @@ class ServiceDecisions:
         wall_s: Callable[[], float],
         now: float,
         view: ClusterView | None = None,
+        received_packets: Callable[[], int] = int,
     ) -> None:
         self.node = node = membership.node
         self.view = view or ClusterView()
@@ -72,7 +73,7 @@ class ServiceDecisions:
         self._resets = WatchdogClocks()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
-        self._own_lapses = OwnLapses(node, self.view)
+        self._own_lapses = OwnLapses(node, self.view, received_packets)
         self._own_limits = OwnLimits(node, self.view)
         self.sentinel_report: Report | None = None
         self.paths: tuple[PathState, ...] = ()
