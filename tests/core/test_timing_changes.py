@@ -112,10 +112,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)
     assert interrupted_s(resumption) == outage_s
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
-    assert advice.what == (
-        "node n2 heard no other node for up to 4.0 s, 1 time in the last 30 days; with a lease of 6 s no group would "
-        "have restarted"
-    )
+    assert advice.what == "node n2 heard no other node for 4.0 s (once in 30 days); a lease of 6 s would outlast that"
 
 
 def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:
@@ -125,8 +122,6 @@ def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() ->
         lapses.note(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
     written(cluster, lapses, 5.0)
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
-    assert advice.what.startswith(
-        "node n2 stood still for up to 2.4 s, 2 times in the last 30 days; with a lease of 4 s"
-    )
+    assert advice.what.startswith("node n2 stood still for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")
     assert lease_advice(cluster.view, WIDE, WALL_S + 20) == []
     assert lease_advice(cluster.view, DEFAULT, WALL_S + 20 + PAUSES_KEPT_S) == []

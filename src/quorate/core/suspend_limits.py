@@ -30,6 +30,8 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
         owned = (group for group, known in view.assignments.items() if known.record.owner in others)
         groups.update(group for group in owned if group in view.groups and not obstacle(view, group))
     view.suspended_nodes = others if report.suspended is None else others | {node}
+    has_lapsed = report.lapsed_at and report.lease_until <= report.now
+    view.lapsed_nodes = view.suspended_nodes | ({node} if has_lapsed else set())
     view.suspended_groups = frozenset(groups)
 
 

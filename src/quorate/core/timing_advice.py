@@ -16,7 +16,6 @@ from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.shown_text import counted
 
 MEMBER_START_S: Final = 1.5
 """The time that a takeover allows for the start of another member of the database, in seconds."""
@@ -74,14 +73,14 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
             found.append(
                 warning(
                     "lease_short_for_stalls", where=f"node.{name}", node=name, longest=f"{max(stalls):.1f}",
-                    times=counted(len(stalls), "time"), lease=_lease_s(stalls), lease_ms=1000 * _lease_s(stalls),
+                    times=_times(stalls), lease=_lease_s(stalls), lease_ms=1000 * _lease_s(stalls),
                 )
             )  # fmt: skip
         if silences := _too_long(view.lapses[node].record, "silence", timings, wall_s):
             found.append(
                 warning(
                     "lease_short_for_silences", where=f"node.{name}", node=name, longest=f"{max(silences):.1f}",
-                    times=counted(len(silences), "time"), lease=_lease_s(silences), lease_ms=1000 * _lease_s(silences),
+                    times=_times(silences), lease=_lease_s(silences), lease_ms=1000 * _lease_s(silences),
                 )
             )  # fmt: skip
     return found
@@ -91,6 +90,10 @@ def _too_long(fact: LapsesFact, kind: str, timings: Timings, wall_s: float) -> l
     """Return the seconds of each recent pause that this lease does not outlast, but a longer one could."""
     lengths_s = (one.length_ms / 1000 for one in fact.pauses if one.kind == kind and one.at_s > wall_s - PAUSES_KEPT_S)
     return [one for one in lengths_s if timings.lease_s - timings.heartbeat_s < one <= LONGEST_LEASE_S / RESERVE]
+
+
+def _times(pauses_s: list[float]) -> str:
+    return "once" if len(pauses_s) == 1 else f"the longest of {len(pauses_s)} times"
 
 
 def _lease_s(pauses_s: list[float]) -> int:

@@ -23,6 +23,7 @@ _LOOKS: Final[Mapping[ShownResourceState, str]] = {
     "unable_to_stop": _FAILED,
     "starting": _CHANGING,
     "stopping": _CHANGING,
+    "suspended": _CHANGING,
 }
 _JUNCTION: Final = "shape=ellipse, style=solid, fontsize=11, width=0, height=0, margin=0.03"
 _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "&": "&amp;"})

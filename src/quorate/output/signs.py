@@ -46,6 +46,8 @@ def sign_of_resource(state: ShownResourceState, desired: DesiredState) -> Sign:
             return ("off", "offline by request") if desired == "offline" else ("wait", "offline")
         case "failed":
             return "fail", "failed"
+        case "suspended":
+            return "wait", "suspended"
         case "unable_to_stop":
             return "fail", "does not stop"
 

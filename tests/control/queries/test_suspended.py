@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import dataclasses
+
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
+from in_memory.task_context import REPORT
 
 from quorate.control.groups.group import group_online
 from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import explain_group_view, explain_node_view
 from quorate.control.queries.objects import list_resources
 from quorate.control.queries.status import cluster_status
+from quorate.core.suspend_limits import note_suspended
 from quorate.model import keys
 from quorate.model.base import replace
 
@@ -27,6 +31,7 @@ async def suspended(world: NodeInMemory) -> NodeInMemory:
         await run(world, lambda view, context, name=name: group_online(view, name, context))  # type: ignore[misc]
         await world.report_desired_states(name)
     world.view.suspended_nodes, world.view.suspended_groups = frozenset({2}), frozenset({world.group_id("calm")})
+    world.view.lapsed_nodes = world.view.suspended_nodes
     return world
 
 
@@ -38,8 +43,19 @@ async def test_status_shows_which_groups_are_frozen_and_which_were_killed(suspen
         "group calm is suspended, because node2 has no lease",
         "group strict should be online, but is offline: its node has no lease",
     ]
-    details = [resource.detail for resource in list_resources(suspended).resources]
-    assert details == ["suspended with its group", "its owner has no lease", ""]
+    resources = [(resource.state, resource.detail) for resource in list_resources(suspended).resources]
+    assert resources == [("suspended", ""), ("offline", "its owner has no lease"), ("online", "")]
+
+
+async def test_node_that_has_killed_its_groups_at_their_limit_shows_them_as_offline(suspended: NodeInMemory) -> None:
+    note_suspended(suspended.view, 2, dataclasses.replace(REPORT, now=70.0, lapsed_at=9.0))
+    assert [one.state for one in cluster_status(suspended).groups] == ["offline", "offline", "online"]
+
+
+async def test_metrics_of_a_node_without_a_lease_have_only_the_states_that_it_knows(suspended: NodeInMemory) -> None:
+    found = {one.name: one.samples for one in cluster_metrics(suspended, frozenset({2}), has_lease=False)}
+    assert [one.labels for one in found["quorate_cluster_node_state"]] == [{"node": "node2", "state": "suspended"}]
+    assert {one.labels["state"] for one in found["quorate_cluster_group_state"]} == {"suspended", "offline"}
 
 
 async def test_explanations_say_how_the_groups_of_a_suspended_node_go_on(suspended: NodeInMemory) -> None:

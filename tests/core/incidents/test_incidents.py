@@ -149,7 +149,7 @@ def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_inciden
     seen.decided("g", 12.1)
     seen.said("g", 12.2)
     seen.down(3, 14.0)
-    assert seen.one().sentence.startswith("nodes n1, n2, n3 failed (")
+    assert seen.one().sentence.startswith("nodes n1, n2, n3 failed together; ")
 
 
 def test_same_incident_has_the_same_id_for_every_observer() -> None:

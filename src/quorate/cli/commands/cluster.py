@@ -162,11 +162,11 @@ def create(
     say(f"cluster {name} is created ({replica.cluster_id}); this machine is its {with_kind(node_name)} (number 1)")
     timings = PROFILES[profile]
     say(
-        f"profile {profile}: other nodes take over within {timings.takeover_bound_s:.1f} s, also from a machine that "
-        f"only stands still for more than {timings.lease_s:g} s"
+        f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stands still for "
+        f"{timings.lease_s:g} s counts as lost"
     )
     if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():
-        say("a virtual machine like this one stands still for snapshots and migrations; allow for that with:")
+        say("virtual machines stand still for snapshots; if a slower takeover is acceptable, run after the start:")
         say(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
     say(f"next: start this node: {start_command()}")
     say("then create a token for each further node: quorate token create")

@@ -11,8 +11,10 @@ from quorate.model.resources.workload import (
     GroupState,
     ResourceFact,
     ResourceSpec,
+    ShownResourceState,
     group_state,
     should_be_online,
+    shown_state,
     wants_online,
 )
 
@@ -71,7 +73,8 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
         return resource_fact(view, resource)
-    if assignment.owner in view.suspended_nodes and resource.group not in view.suspended_groups:
+    is_frozen = resource.group in view.suspended_groups
+    if owner.record.state == "up" and assignment.owner in view.lapsed_nodes and not is_frozen:
         return ResourceFact(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
         return resource_fact(view, resource)
@@ -81,6 +84,12 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
     return ResourceFact(
         state="failed", detail=f"its owner has failed; the group waits for the proof {needed_proof.required_level!r}"
     )
+
+
+def state_of_resource(view: ClusterView, resource: ResourceSpec) -> ShownResourceState:
+    """Return the state of a resource for people."""
+    state = shown_state(shown_fact(view, resource).working_state)
+    return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
 
 
 def state_of(view: ClusterView, group: str) -> GroupState:

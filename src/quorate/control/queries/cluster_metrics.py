@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from prometheus_client.core import GaugeMetricFamily, Metric
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import assignment_of, shown_fact, state_of
+from quorate.control.execution.group_state import assignment_of, state_of, state_of_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import SILENT_S
@@ -22,7 +22,6 @@ from quorate.core.quorum.outlook import quorum_status
 from quorate.core.reasons import node_name
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.resources.workload import shown_state
 
 
 def describes_cluster(context: Context) -> bool:
@@ -47,8 +46,8 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
     )
     yield from _backup_metrics(view)
     yield _availability(view, context.wall_time_s(), has_lease=has_lease)
-    if has_lease:
-        yield from _states(context)
+    if has_lease or view.suspended_nodes:
+        yield from _states(context, None if has_lease else view.suspended_nodes)
 
 
 def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Metric]:
@@ -100,14 +99,15 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
         cause = interruption_cause(view, group, wall_s)
         if cause not in NOT_COUNTED:
             assignment = assignment_of(view, group)
-            is_suspended = assignment is not None and assignment.owner in view.suspended_nodes
+            is_suspended = assignment is not None and assignment.owner in view.lapsed_nodes
             found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
     return found
 
 
-def _states(context: ReadContext) -> Iterator[Metric]:
+def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metric]:
+    """Yield the states of all nodes with their groups, or of those in `only`: without a lease, the rest is outdated."""
     view, wall_s = context.view, context.wall_time_s()
-    names = {node: node_name(view, node) for node in view.nodes}
+    names = {node: node_name(view, node) for node in view.nodes if only is None or node in only}
     nodes = GaugeMetricFamily("quorate_cluster_node_state", "1 for the state of the node.", labels=("node", "state"))
     for node, name in names.items():
         nodes.add_metric((name, node_state(view, node, wall_s)), 1)
@@ -121,7 +121,9 @@ def _states(context: ReadContext) -> Iterator[Metric]:
     for group, known in view.groups.items():
         name, assignment = known.record.name, assignment_of(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
+        if only is not None and not owner:
+            continue
         groups.add_metric((name, owner, state_of(view, group)), 1)
         for spec in view.resources_of.get(group, {}).values():
-            resources.add_metric((name, spec.name, shown_state(shown_fact(view, spec).working_state)), 1)
+            resources.add_metric((name, spec.name, state_of_resource(view, spec)), 1)
     yield from (groups, resources)

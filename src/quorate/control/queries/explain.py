@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import shown_fact, state_of
+from quorate.control.execution.group_state import state_of, state_of_resource
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.read_context import as_of
 from quorate.control.local_time import decision_time_at
@@ -15,7 +15,6 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
-from quorate.model.resources.workload import shown_state
 from quorate.schema.explanations import (
     CandidateView,
     ElsewhereView,
@@ -86,7 +85,7 @@ def explain_resource_view(context: Context, name: str) -> ResourceExplanation:
         as_of=as_of(context),
         resource=found.resource,
         group=found.group,
-        state=shown_state(shown_fact(context.view, spec).working_state),
+        state=state_of_resource(context.view, spec),
         why_so=found.why_so,
         waits_for=found.waits_for,
         if_it_fails=found.if_it_fails,

@@ -138,7 +138,7 @@ def outage_problems(view: ClusterView, group: GroupView, wall_s: float) -> list[
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
     if group.state == "suspended":
         return [error("group_suspended", where=where, group=group.name, node=group.owner)]
-    if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.suspended_nodes:
+    if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.lapsed_nodes:
         return [
             error("group_not_online", where=where, group=group.name, state="offline", why=": its node has no lease")
         ]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import assert_never
 
-from quorate.control.execution.group_state import assignment_of, shown_fact, state_of
+from quorate.control.execution.group_state import assignment_of, shown_fact, state_of, state_of_resource
 from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.read_context import ReadContext, as_of, utc_text
@@ -159,11 +159,11 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         name=spec.name,
         type=spec.type,
         group=group.record.name if group else spec.group,
-        state=shown_state(fact.working_state),
+        state=state_of_resource(view, spec),
         reported=fact.state if fact.state != shown_state(fact.state) else "",
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
-        detail="suspended with its group" if spec.group in view.suspended_groups else fact.detail,
+        detail=fact.detail,
         health_check=check_words(spec, fact),
         restarts=fact.restarts_made,
         failures=failure_counts(view, spec),

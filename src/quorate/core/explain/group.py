@@ -193,7 +193,7 @@ def _obstacles(
             remedies.append(f"if {with_kind(owner)} is certainly off, confirm it: quorate node confirm-off {owner}")
             remedies.append(f"or start {with_kind(owner)} again: then the groups can run")
         return sentences, remedies
-    if assignment.owner in view.suspended_nodes:
+    if assignment.owner in view.lapsed_nodes:
         sentences.append(f"the owner, {with_kind(owner)}, has no lease")
         sentences.append(_suspension_sentence(view, group))
         return sentences, [*remedies, "repair the networks, or start the other nodes"]

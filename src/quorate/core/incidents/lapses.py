@@ -11,6 +11,7 @@ from typing import Final
 from quorate.core.authority.messages import Report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
+from quorate.core.suspend_limits import obstacle
 from quorate.model.base import MutableState, replace
 from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesFact, Pause, Resumption
 from quorate.model.membership import MemberRecord
@@ -85,7 +86,7 @@ class OwnLapses:
         written, last = known.record if known is not None else LapsesFact(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
-            if made.silent_ms and made.killed:
+            if made.silent_ms and any(obstacle(self._view, group) for group in made.killed):
                 self._pauses.append(Pause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
         resumption = written.resumption
         if last is not None and last.resumption is not None:

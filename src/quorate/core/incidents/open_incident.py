@@ -174,7 +174,7 @@ class OpenIncident:
         if self.cause == "resource_failed":
             return f"{failure(self.subject, self.detail)} on {node_title(view, self.node)}"
         if self.cause == "node_lost":
-            return f"{_nodes(view, self.lost)} failed ({self.detail})"
+            return f"{_nodes(view, self.lost)} failed" + (f" ({self.detail})" if len(self.lost) == 1 else " together")
         nodes = sorted({*self.lost, *self.resumed})
         if not (silent_ms := max(one.silent_ms for one in self.resumed.values())):
             without_s = max(one.suspended_ms for one in self.resumed.values()) / 1000

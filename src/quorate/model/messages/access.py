@@ -182,7 +182,7 @@ PROBLEMS: Final[Messages] = {
     "store_unavailable": Message(
         "the cluster database cannot be reached, so nothing was changed",
         cause="Without a majority of the voters, the database accepts no changes.",
-        remedy="start more nodes, because a majority of the voters must be up; see `quorate cluster status`. If too "
+        remedy="repair the network, or start more nodes; `quorate cluster status` says what is missing. Only if too "
         "many nodes are lost for good, go on without them: quorate cluster start --force-quorum --without NODE",
     ),
     "store_with_damaged_member": Message(

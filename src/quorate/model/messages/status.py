@@ -95,14 +95,12 @@ PROBLEMS: Final[Messages] = {
         remedy="repair the networks, or start the other nodes",
     ),
     "lease_short_for_silences": Message(
-        "{node!n} heard no other node for up to {longest} s, {times} in the last 30 days; with a lease of {lease} s no "
-        "group would have restarted",
+        "{node!n} heard no other node for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
         cause="Groups that cannot be suspended end with the lease of their node.",
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
     "lease_short_for_stalls": Message(
-        "{node!n} stood still for up to {longest} s, {times} in the last 30 days; with a lease of {lease} s no group "
-        "would have moved",
+        "{node!n} stood still for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
         cause="Snapshots, live migrations and swapping stop a machine. Other nodes take its groups after its lease.",
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
@@ -110,7 +108,7 @@ PROBLEMS: Final[Messages] = {
         "the database member of {node!n} still runs with the timings of the former profile",
         cause="A member takes new timings when it starts. The cluster restarts a member only if the others have a "
         "majority without it. Until then, the lease does not become shorter.",
-        remedy="when it suits you: quorate node restart {node!q}",
+        remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
     ),
     "group_not_online": Message(
         "group {group} should be online, but is {state}{why:[: REASON]}",

@@ -23,7 +23,7 @@ ResourceState = Literal[
 ]
 """The states of a resource, as resource types report them. *unable_to_stop* means that the resource could not be
 stopped, so parts of it can still run."""
-ShownResourceState = Literal["offline", "starting", "online", "stopping", "failed", "unable_to_stop"]
+ShownResourceState = Literal["offline", "starting", "online", "stopping", "suspended", "failed", "unable_to_stop"]
 """The states of a resource that people see (`shown_state`)."""
 STOPPED_STATES: Final[frozenset[ResourceState]] = frozenset({"offline", "failed", "cannot_here", "cannot_anywhere"})
 """The states in which nothing of a resource runs."""

@@ -108,9 +108,10 @@ class SentinelMessages(LocalValue):
     def _reported(self, report: Report) -> None:
         context = self.context
         context.report = report
-        before = context.view.suspended_nodes, context.view.suspended_groups
+        view = context.view
+        before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes
         self.decisions.report(report)
-        if before != (context.view.suspended_nodes, context.view.suspended_groups):
+        if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes):
             with context.supervisor.contained("events"):
                 self.states_changed()
         self.peers.heard_changed()
