@@ -84,7 +84,6 @@ BENCHMARKS: Final = (
     Benchmark("upgrade", 60, ("default",), "--count 3"),
     Benchmark("process_failures", 40, ("fast",), "--count 6"),
     Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50"),
-    Benchmark("pacemaker --silences 2,10,50", 15),
     Benchmark("keepalived", quick="--runs 2"),
     Benchmark("patroni", 30, ("default", "shortest"), "--runs 1"),
 )

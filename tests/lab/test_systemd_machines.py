@@ -179,8 +179,8 @@ def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(l
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"
     assert not Path("/etc/kept").exists()
-    # Without a majority, nobody could record the end of the former incarnations. So at first they still count as up.
-    until("both nodes are up again", lambda: len(incarnations_up(lab) - former) == 2, LIMIT_S)
+    # Without a majority, nobody could record the end of node1's incarnation. Node2 was only suspended.
+    until("both nodes are up again", lambda: len(now := incarnations_up(lab)) == 2 and now != former, LIMIT_S)
 
 
 def test_restarted_node_is_up_when_the_command_ends(lab: Lab) -> None:
