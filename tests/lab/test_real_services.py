@@ -242,8 +242,11 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: La
         assert {(one["state"], one["restarts"]) for one in shown(lab, "resource", "list")["resources"]} == {
             ("online", 0)
         }
+        left = "/sys/fs/cgroup/system.slice/calm.service"  # as after a kill during a suspension
+        assert shell(lab, 2, f"mkdir -p {left}; echo 1 >{left}/cgroup.freeze") == ""
         cluster(lab, "group move g --to node2 --wait")
         assert not any(map(can_run, kept))
+        until("the unit runs", lambda: where(lab, "pgrep -xf 'sleep 86427'") == [2], LIMIT_S)
 
 
 @pytest.mark.soak

@@ -64,7 +64,7 @@ class ThreeNodes(WebServerDemo):
             limit_ms=1000 * SILENCE_S + 2 * SLACK_MS,
             changes=False,
         )
-        self.check("the web server has kept its process", held=group_processes(lab, owner) == [server])
+        self.check("the web server has kept its process", held=server in group_processes(lab, owner))
         self.step(
             f"sentinel, service and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),

@@ -22,7 +22,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
-from quorate.files.control_groups import control_group_folder, processes_in
+from quorate.files.control_groups import control_group_folder, freeze, processes_in
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_forms import UnitForm
 from quorate.resource_host.facilities.holdings import HoldingsClient
@@ -87,6 +87,7 @@ class HostedUnits(Units):
         try:
             if form.needs_stop:
                 write_stop_list(unit, form.members)
+            _thaw_if_empty(status.control_group)
             allow_start(unit, status.control_group)
             await systemd.forget_failures(*form.members)
             await systemd.start_units(*form.triggers, unit)
@@ -198,6 +199,13 @@ class HostedUnits(Units):
                 others_run = not before.main_pid and _processes_of(status)
                 if not status.runs or status.main_pid != before.main_pid or others_run:
                     return status
+
+
+def _thaw_if_empty(control_group: str) -> None:
+    """Thaw a control group that was left after its frozen unit was killed. A new program would never run in it."""
+    folder = control_group_folder(control_group)
+    if control_group and not processes_in(folder):
+        freeze(folder, frozen=False)
 
 
 def _processes_of(status: UnitStatus) -> list[int]:
