@@ -51,7 +51,7 @@ class Node:
         (self.group / "cgroup.procs").write_text(" ".join(str(self.programs[name].pid) for name in names))
 
     def suspend(self, groups: frozenset[str] = BOTH) -> None:
-        self.freezer.suspend(groups, boot_time_s() + NEVER_S, addresses_are_blocked=False)
+        self.freezer.suspend(groups, boot_time_s() + NEVER_S, block_addresses=lambda: pytest.fail("this is too slow"))
 
     def check(self) -> bool:
         self.freezer.check(next(self._clock))

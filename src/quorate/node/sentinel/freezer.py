@@ -45,6 +45,8 @@ CHECK_S: Final = 0.01
 """Seconds between two checks that everything is frozen or has ended."""
 SEARCH_S: Final = 1.0
 """Seconds between two searches for processes that have left the frozen control group."""
+FEW_ADDRESSES: Final = 50
+"""So many addresses are removed more quickly than the address guard confirms that they are blocked."""
 
 _PROGRAMS: Final = (ProcessHolding, ControlGroupHolding, UnitHolding)
 
@@ -93,8 +95,12 @@ class Freezer:
 
     # ---------------------------------------------------------------- freezing
 
-    def suspend(self, groups: frozenset[str], by: float, *, addresses_are_blocked: bool) -> None:
-        """Freeze these groups, and begin to end everything else. The kernel kills the sentinel if it is late."""
+    def suspend(self, groups: frozenset[str], by: float, *, block_addresses: Callable[[], bool]) -> None:
+        """Freeze these groups, and begin to end everything else. The kernel kills the sentinel if it is late.
+
+        `block_addresses` returns True if the address guard blocks all addresses. It can take 50 ms, and the resource
+        hosts do not wait so long for the freeze.
+        """
         if others := [held.resource for held in self._holdings.held if isinstance(held, OtherHolding)]:
             raise CannotSuspend(f"only the type of resource {others[0]} can undo what it has changed")
         self._kept = {group: self._resources_of.get(group, ()) for group in groups}
@@ -103,7 +109,8 @@ class Freezer:
             if not control_groups.freeze(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             self._stop_programs()
-            if not addresses_are_blocked:
+            addresses = sum(isinstance(held, AddressHolding) for held in self._holdings.held)
+            if addresses <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
         self._end_others(self._holdings.held)

@@ -459,7 +459,7 @@ class Sentinel:
         try:
             match effect:
                 case Suspend(groups=groups, by=by):
-                    self._freezer.suspend(groups, by, addresses_are_blocked=self._address_guard.revoke())
+                    self._freezer.suspend(groups, by, block_addresses=self._address_guard.revoke)
                 case KeepOnly(groups=groups):
                     self._freezer.keep_only(groups)
                 case Resume(by=by):
