@@ -101,26 +101,6 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
         assert (server(cluster) == kept) == (role == "service")
 
 
-@pytest.mark.soak
-@pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
-def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
-    """Containers and Redis need prepared machines. The files of the other types have such a test, too."""
-    options = [*options_of(name, tmp_path), *(("--acceptable-loss", "any") if name == "redis" else ())]
-    with namespaced("silent") as scenario:
-        lab = scenario.lab
-        for machine in lab.plan.node_machines:
-            prepare(lab, machine, BY_TYPE[name].preparation)
-        scenario.cli(1, "group", "create", "g", "--preferred", "node1")
-        scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
-        scenario.cli(1, "group", "online", "g", "--wait")
-        kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
-        with frozen_by_a_silence(lab, kept, 8.0):
-            pass
-        until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")))
-        assert all(map(can_run, kept))
-        scenario.cli(1, "group", "move", "g", "--to", "node2", "--wait")
-
-
 @contextlib.contextmanager
 def with_setting(cluster: Cluster, name: str, value: str, former: str) -> Iterator[None]:
     """Change the timings and change them back. The web server must keep its process, and each node its incarnation."""
@@ -168,3 +148,23 @@ def test_profile_changes_and_the_database_members_follow_while_clients_are_serve
         until("the heartbeats follow", lambda: cluster.read_json("node1", "cluster", "status")["heartbeat_ms"] == 500)
         cluster.assert_no_interruption(began_s)
     assert elections_ms(cluster) == {round(1000 * cluster.timings.store_election_s)}
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
+def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
+    """These types need prepared machines. A new lab ends the shared cluster, so this test is the last one."""
+    options = [*options_of(name, tmp_path), *(("--acceptable-loss", "any") if name == "redis" else ())]
+    with namespaced("silent") as scenario:
+        lab = scenario.lab
+        for machine in lab.plan.node_machines:
+            prepare(lab, machine, BY_TYPE[name].preparation)
+        scenario.cli(1, "group", "create", "g", "--preferred", "node1")
+        scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
+        scenario.cli(1, "group", "online", "g", "--wait")
+        kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
+        with frozen_by_a_silence(lab, kept, 8.0):
+            pass
+        until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")))
+        assert all(map(can_run, kept))
+        scenario.cli(1, "group", "move", "g", "--to", "node2", "--wait")
