@@ -28,7 +28,7 @@ class Resumption(Value, frozen=True, kw_only=True):
     silent_ms: int = 0
     """The time in which the node heard no other node; 0 if it heard one all the time, or if none came back."""
     frozen: tuple[str, ...] = ()
-    """The ids of the groups of this node that went on."""
+    """The ids of this node's groups that were frozen and have resumed."""
     killed: tuple[str, ...] = ()
     """The ids of the groups of this node that had to start again."""
 

@@ -223,7 +223,7 @@ class IncidentRecorder:
         return None
 
     def _add_resumption(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
-        """Add a node that was suspended to the incident of its cause, or open one."""
+        """Add a resumed node to the open incident with the same cause. Open an incident if there is none."""
         resumed_s = now_s - resumption.ago_ms / 1000
         began_s, lapsed_s = resumed_s - interrupted_s(resumption), resumed_s - resumption.suspended_ms / 1000
         made = self._with_same_cause(view, node, began_s, has_run=True)

@@ -264,7 +264,7 @@ class SentinelLoop:
             self._schedule.follow(node, now)
 
     def retime(self, timings: Timings, now: float, paces: Paces | None = None) -> None:
-        """Change the timings of heartbeats. The length of a lease does not change here, but with an order.
+        """Change the timings of heartbeats. Only an `Order` changes the length of the lease.
 
         Nodes learn of a change one after the other. Therefore each pair of nodes
         first uses the shorter of both heartbeat intervals and the longer of both suspicion times. A pair uses the new

@@ -246,7 +246,7 @@ class LengthensFirst(LeaseChange):
 
 
 class ShortensAtOnce(LeaseChange):
-    """Broken rule: a node records a shorter lease as soon as its sentinel asks for shorter ones."""
+    """Broken rule: a node records a shorter lease before its last long lease has expired."""
 
     @override
     def _shorten(self, context: StepContext, expired_at: float) -> None:
