@@ -20,6 +20,7 @@ from quorate.wire.sentinel_channel import (
     Processes,
     Progress,
     RunProcess,
+    ServiceEnds,
     StopNode,
     ToSentinel,
     ToService,
@@ -159,3 +160,13 @@ def test_order_in_a_report_is_still_sent_if_a_newer_report_replaces_that_one(con
 
 def test_only_the_owner_of_the_socket_can_connect_to_the_sentinel(connection: ConnectionUnderTest) -> None:
     assert connection.path.stat().st_mode & 0o777 == 0o600
+
+
+def test_last_message_of_a_service_is_read_although_a_report_could_not_be_sent(connection: ConnectionUnderTest) -> None:
+    """Otherwise the sentinel would start the service of a node again that has just left the cluster."""
+    caller, last = connection.call(), ServiceEnds(stop_node=True)
+    caller.socket.sendall(encode(last))
+    caller.socket.close()
+    connection.connection.send(REPORT)
+    turn_until(connection.selector, lambda: not connection.connection.connected)
+    assert connection.received == [last]

@@ -143,9 +143,9 @@ class ServiceConnection:
                 self._unsent = self._unsent[self._connection.send(self._unsent) :]
         except BlockingIOError:
             pass
-        except OSError:
-            self._drop()
-            return
+        except OSError:  # the service has ended, but its last messages must still be read: they can stop the node
+            self._unsent = b""
+            self._waiting.clear()
         events = selectors.EVENT_READ | (selectors.EVENT_WRITE if self._unsent else 0)
         if self._selector.get_key(self._connection).events != events:
             self._selector.modify(self._connection, events, self._read_and_write)
