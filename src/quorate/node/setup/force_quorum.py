@@ -250,16 +250,16 @@ async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
     try:
         async with asyncio.timeout(REMOVAL_LIMIT_S):
             while True:
-                members = await etcd_client.members(timeout_s=5.0)
-                others = sorted((m for m in members if own not in m.peerURLs), key=rank)
-                if not others:
-                    return
                 try:
+                    members = await etcd_client.members(timeout_s=5.0)
+                    others = sorted((m for m in members if own not in m.peerURLs), key=rank)
+                    if not others:
+                        return
                     await etcd_client.remove_member(others[0].id)
                     say(f"member {others[0].name or MEMBER_NAME} has lost its vote permanently")
-                except EtcdError:
+                except EtcdError:  # the removal of the leader causes an election
                     await asyncio.sleep(PAUSE_S)
-    except (TimeoutError, EtcdError) as problem:
+    except TimeoutError as problem:
         raise Refused([error("voters_not_removed")]) from problem
 
 
