@@ -42,7 +42,7 @@ def suspended() -> Lease:
 
 def test_node_freezes_the_groups_that_allow_it_and_confirms_no_end() -> None:
     lease = granted()
-    assert lease.tick(END) == (Suspend(FROZEN, END + 0.75 * G),)
+    assert lease.tick(END) == (Suspend(FROZEN, END + 0.25 * G, END + 0.75 * G),)
     assert not lease.safe(END), "the watchdog gets no signal before the kernel has confirmed the freeze"
     lease.settled(FROZEN, END + 0.01)
     assert (lease.safe(END + 1), lease.valid(END + 1), lease.ended) == (True, False, "")

@@ -15,6 +15,7 @@ import pytest
 from real_nodes.under_watch import until
 
 from quorate.adapters.process.proc import start_time_ticks
+from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
 from quorate.node.sentinel.freezer import CannotSuspend, Freezer
 from quorate.node.sentinel.holdings import Holdings
@@ -50,8 +51,9 @@ class Node:
     def contain(self, *names: str) -> None:
         (self.group / "cgroup.procs").write_text(" ".join(str(self.programs[name].pid) for name in names))
 
-    def suspend(self, groups: frozenset[str] = BOTH) -> None:
-        self.freezer.suspend(groups, boot_time_s() + NEVER_S, block_addresses=lambda: pytest.fail("this is too slow"))
+    def suspend(self, groups: frozenset[str] = BOTH, freeze_within_s: float = NEVER_S) -> None:
+        order = Suspend(groups, boot_time_s() + freeze_within_s, boot_time_s() + NEVER_S)
+        self.freezer.suspend(order, block_addresses=lambda: pytest.fail("this is too slow"))
 
     def check(self) -> bool:
         self.freezer.check(next(self._clock))
@@ -123,6 +125,12 @@ def test_nothing_is_frozen_if_only_its_type_can_undo_a_change(node: Node) -> Non
     with pytest.raises(CannotSuspend, match="only the type of resource route"):
         node.suspend()
     assert not node.is_frozen
+
+
+def test_nothing_counts_as_frozen_if_the_resource_hosts_may_have_begun_to_end_it(node: Node) -> None:
+    """Otherwise the node would report a group as frozen, and never start its killed replica again."""
+    with pytest.raises(CannotSuspend, match="too slow"):
+        node.suspend(freeze_within_s=0.0)
 
 
 def test_nothing_counts_as_frozen_if_the_control_group_cannot_be_found(node: Node) -> None:

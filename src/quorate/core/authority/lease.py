@@ -50,10 +50,12 @@ class Suspend:
     """Effect: freeze these groups, end all other resources, then call `settled`.
 
     Frozen resource hosts cannot end anything. So the kernel must kill the caller if it has not given all orders at
-    `by`.
+    `by`. If the hosts are frozen later than `freeze_by`, they may have begun to end their resources. The caller must
+    then end the incarnation.
     """
 
     groups: frozenset[str]
+    freeze_by: float
     by: float
 
 
@@ -472,7 +474,7 @@ class Lease:
             self.suspension = Suspension.begin(self.limits, self.lease_until, now)
         if self.suspension is None:
             return self._end(EXPIRED, now)
-        return (Suspend(self.suspension.groups, self.lease_until + ENDING_FRACTION * self.ending_s),)
+        return (Suspend(self.suspension.groups, self._freeze_by, self.lease_until + ENDING_FRACTION * self.ending_s),)
 
     def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
         """End the groups that have reached their limit, and the incarnation if nothing is left."""

@@ -23,6 +23,7 @@ from typing import Final
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import children_of, state_of
+from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
 from quorate.files import control_groups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
@@ -95,19 +96,21 @@ class Freezer:
 
     # ---------------------------------------------------------------- freezing
 
-    def suspend(self, groups: frozenset[str], by: float, *, block_addresses: Callable[[], bool]) -> None:
-        """Freeze these groups, and begin to end everything else. The kernel kills the sentinel if it is late.
+    def suspend(self, order: Suspend, *, block_addresses: Callable[[], bool]) -> None:
+        """Freeze the groups of `order`, and begin to end everything else. The kernel kills the sentinel if it is late.
 
         `block_addresses` returns True if the address guard blocks all addresses. It can take 50 ms, and the resource
         hosts do not wait so long for the freeze.
         """
         if others := [held.resource for held in self._holdings.held if isinstance(held, OtherHolding)]:
             raise CannotSuspend(f"only the type of resource {others[0]} can undo what it has changed")
-        self._kept = {group: self._resources_of.get(group, ()) for group in groups}
-        with kernel.killed_at(by):
+        self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
+        with kernel.killed_at(order.by):
             self._frozen_at = boot_time_s()
             if not control_groups.freeze(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
+            if boot_time_s() >= order.freeze_by:
+                raise CannotSuspend("this machine was too slow to freeze the resource hosts")
             self._stop_programs()
             addresses = sum(isinstance(held, AddressHolding) for held in self._holdings.held)
             if addresses <= FEW_ADDRESSES or not block_addresses():

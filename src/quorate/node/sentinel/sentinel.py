@@ -458,8 +458,8 @@ class Sentinel:
             return
         try:
             match effect:
-                case Suspend(groups=groups, by=by):
-                    self._freezer.suspend(groups, by, block_addresses=self._address_guard.revoke)
+                case Suspend():
+                    self._freezer.suspend(effect, block_addresses=self._address_guard.revoke)
                 case KeepOnly(groups=groups):
                     self._freezer.keep_only(groups)
                 case Resume(by=by):
