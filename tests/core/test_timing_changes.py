@@ -103,7 +103,9 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     lapses = OwnLapses(2, cluster.view, iter(packets).__next__)
     other = Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
     lapses.note(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
-    lapses.note(replace(REPORT, now=9.0, lapsed_at=9.0, suspended=("calm",), heard=(other,)), WALL_S + 9.0)
+    lapses.note(
+        replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,)), WALL_S + 9.0
+    )
     assert lapses.fact(10.0, WALL_S + 10.0) is None
     back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(replace(other, silent=False, at=11.6),))
     lapses.note(back, WALL_S + 11.6)
@@ -113,6 +115,22 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     assert interrupted_s(resumption) == outage_s
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
     assert advice.what == "node n2 heard no other node for 4.0 s (once in 30 days); a lease of 6 s would outlast that"
+
+
+@pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stood still")])
+def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float, advised: str) -> None:
+    """A machine that stood still has heard nobody either, but the networks were not silent."""
+    cluster = with_groups()
+    lapses, other = OwnLapses(2, cluster.view, int), Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapses.note(replace(REPORT, now=7.0, incarnation="2.a"), WALL_S)
+    lapsed = replace(REPORT, incarnation="2.a", lapsed_at=9.0, stalled_at=stalled_at, stalled_s=2.0, heard=(other,))
+    lapses.note(replace(lapsed, now=9.0, lease_until=9.0), WALL_S + 9.0)
+    lapses.note(replace(lapsed, now=9.2, lease_until=0.0, incarnation="2.b"), WALL_S + 9.2)
+    back = replace(lapsed, now=11.6, incarnation="2.b", lease_until=13.0, heard=(replace(other, silent=False),))
+    lapses.note(back, WALL_S + 11.6)
+    written(cluster, lapses, 11.6 + REPORT_DELAY_S)
+    (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
+    assert advised in advice.what
 
 
 def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:

@@ -12,7 +12,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import locations_of, networks_without_heartbeats, settings_of
 from quorate.core.quorum.votes import has_majority
 from quorate.core.reasons import node_name
-from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
+from quorate.model.lapses import PAUSES_KEPT_S
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
@@ -65,36 +65,28 @@ def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
 
 
 def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:
-    """Return a warning for each node that has recently stood still, or heard nobody, for longer than its lease."""
-    found: list[Problem] = []
+    """Return a warning for each node that has recently stood still, or heard nobody, for longer than its lease.
+
+    All warnings recommend the same lease.
+    """
+    too_long: dict[tuple[int, str], list[float]] = {}
     for node in sorted(view.lapses.keys() & view.nodes.keys()):
-        name = node_name(view, node)
-        if stalls := _too_long(view.lapses[node].record, "stall", timings, wall_s):
-            found.append(
-                warning(
-                    "lease_short_for_stalls", where=f"node.{name}", node=name, longest=f"{max(stalls):.1f}",
-                    times=_times(stalls), lease=_lease_s(stalls), lease_ms=1000 * _lease_s(stalls),
-                )
-            )  # fmt: skip
-        if silences := _too_long(view.lapses[node].record, "silence", timings, wall_s):
-            found.append(
-                warning(
-                    "lease_short_for_silences", where=f"node.{name}", node=name, longest=f"{max(silences):.1f}",
-                    times=_times(silences), lease=_lease_s(silences), lease_ms=1000 * _lease_s(silences),
-                )
-            )  # fmt: skip
-    return found
-
-
-def _too_long(fact: LapsesFact, kind: str, timings: Timings, wall_s: float) -> list[float]:
-    """Return the seconds of each recent pause that this lease does not outlast, but a longer one could."""
-    lengths_s = (one.length_ms / 1000 for one in fact.pauses if one.kind == kind and one.at_s > wall_s - PAUSES_KEPT_S)
-    return [one for one in lengths_s if timings.lease_s - timings.heartbeat_s < one <= LONGEST_LEASE_S / RESERVE]
-
-
-def _times(pauses_s: list[float]) -> str:
-    return "once" if len(pauses_s) == 1 else f"the longest of {len(pauses_s)} times"
-
-
-def _lease_s(pauses_s: list[float]) -> int:
-    return math.ceil(RESERVE * max(pauses_s))
+        for pause in view.lapses[node].record.pauses:
+            length_s = pause.length_ms / 1000
+            needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= LONGEST_LEASE_S / RESERVE
+            if needs_longer_lease and pause.at_s > wall_s - PAUSES_KEPT_S:
+                too_long.setdefault((node, pause.kind), []).append(length_s)
+    lease_s = math.ceil(RESERVE * max(map(max, too_long.values()), default=0.0))
+    return [
+        warning(
+            "lease_too_short_for_pauses",
+            where=f"node.{node_name(view, node)}",
+            node=node_name(view, node),
+            pause="stood still" if kind == "stall" else "heard no other node",
+            longest=f"{max(lengths_s):.1f}",
+            times="once" if len(lengths_s) == 1 else f"the longest of {len(lengths_s)} times",
+            lease=lease_s,
+            lease_ms=1000 * lease_s,
+        )
+        for (node, kind), lengths_s in too_long.items()
+    ]

@@ -95,13 +95,14 @@ class WebServerDemo(Demo):
         if changes:
             self.scenario.wait_online(began_s)
         result = self.scenario.measure_outage(began_s, 0.4 if changes else 1.5)
+        entries = failover_phases.read(self.scenario.lab.folder, began_s)
         if changes and result.phases is not None:
             say(f"            time: {result.phases.sentence()}")
         elif changes:
-            entries = failover_phases.read(self.scenario.lab.folder, began_s)
             say(f"            time: {failover_phases.restart_sentence(entries, began_s)}")
         else:
-            say("            time: no resource was stopped or started")
+            is_changed = any(entry.event in {"assignment", "group changing"} for entry in entries)
+            self.check("no resource was stopped or started", held=not is_changed)
         for sentence in self._explanation():
             say(f"            {sentence}")
         say(

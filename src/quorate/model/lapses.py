@@ -15,7 +15,7 @@ PAUSES_KEPT_S: Final = 30 * 86_400.0
 
 
 class Resumption(Value, frozen=True, kw_only=True):
-    """A suspension after which the node went on in the same incarnation."""
+    """A time without a lease, after which the node got one again."""
 
     at_s: float
     """The wall time at which the node resumed. It also distinguishes the suspensions of one node."""
@@ -31,6 +31,8 @@ class Resumption(Value, frozen=True, kw_only=True):
     """The ids of this node's groups that were frozen and have resumed."""
     killed: tuple[str, ...] = ()
     """The ids of the groups of this node that had to start again."""
+    is_new_incarnation: bool = False
+    """True if the node has killed all its groups. Its member record has said that, but not that it heard nobody."""
 
 
 class Pause(Value, frozen=True, kw_only=True):

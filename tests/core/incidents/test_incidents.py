@@ -141,6 +141,24 @@ def test_silence_is_recorded_once_although_nodes_see_the_reports_in_another_orde
     assert not other.ended
 
 
+def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes() -> None:
+    seen = Watched()
+    cluster = seen.cluster
+    cluster.resource("r", "g", can_be_suspended=True)
+    for node in (1, 2, 3):
+        times = {"at_s": WALL_S + 80.0, "stopped_at_s": WALL_S + 10.0}
+        cluster.put(keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.b", **times))  # type: ignore[arg-type]
+        seen.see(80.0, [keys.member(node)])
+    seen.decided("g", 80.1)
+    seen.said("g", 80.2)
+    for node in (1, 2, 3):
+        back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
+        cluster.put(keys.fact(node, "lapses"), LapsesFact(resumption=replace(back, killed=("g",) * (node == 2))))
+        seen.see(80.5, [keys.fact(node, "lapses")])
+    assert seen.one().sentence.startswith("all networks were silent for 71.0 s; group g is online on node ")
+    assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_limit_s") in told(seen.one())
+
+
 def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_incident() -> None:
     seen = Watched()
     seen.cluster.member(1, incarnation_id="b")

@@ -76,7 +76,8 @@ class InterruptionRecorder:
         for group in view.groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
             self._check(view, group, wall_s)
         for node, resumption in self._resumptions.take(view):
-            self._add_suspension(view, node, resumption, wall_s)
+            if not resumption.is_new_incarnation:
+                self._add_suspension(view, node, resumption, wall_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - ENDED_KEPT_S]
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: Resumption, wall_s: float) -> None:

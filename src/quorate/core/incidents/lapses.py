@@ -21,8 +21,8 @@ REPORT_DELAY_S: Final = 0.5
 """Seconds from a resumption until its report. Until then, the node has reported the groups that must start again."""
 
 
-class _Suspension(MutableState):
-    """What this node has seen of its last suspension. Times are seconds since boot."""
+class _Lapse(MutableState):
+    """What this node has seen of its last time without a lease. Times are seconds since boot."""
 
     incarnation: str
     since: float
@@ -30,11 +30,14 @@ class _Suspension(MutableState):
     """When the last heartbeat before the suspension arrived; 0.0 if this node still heard another one."""
     boots: frozenset[str]
     """The boots of the nodes that were silent. A node that comes back after a reboot had not been cut off."""
+    owned: tuple[str, ...]
+    """The groups that ran on this node when the lease ended."""
     was_reached: bool = False
     """True if packets arrived although all nodes were silent. Then clients were served until the lease ended."""
     frozen: tuple[str, ...] = ()
     heard_again_at: float = 0.0
     resumed_at: float = 0.0
+    is_new_incarnation: bool = False
     resumption: Resumption | None = None
 
 
@@ -44,7 +47,7 @@ class OwnLapses:
     def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
         self._node, self._view, self._received_packets = node, view, received_packets
         self._received_when_alone: int | None = None
-        self._last: _Suspension | None = None
+        self._last: _Lapse | None = None
         self._pauses: list[Pause] = []
         """The pauses that the database does not have yet."""
         self._stalled_at: float | None = None
@@ -57,11 +60,18 @@ class OwnLapses:
         is_alone = bool(report.heard) and all(one.silent for one in report.heard)
         if not is_alone or self._received_when_alone is None:
             self._received_when_alone = self._received_packets() if is_alone else None
-        if report.suspended is not None and (self._last is None or self._last.since != report.lapsed_at):
-            last_heard_at = max(one.at for one in report.heard) if is_alone else 0.0
-            boots = frozenset(one.boot_id for one in report.heard)
-            was_reached = not is_alone or self._received_packets() != self._received_when_alone
-            self._last = _Suspension(report.incarnation, report.lapsed_at, last_heard_at, boots, was_reached)
+        has_lapsed = report.lease_until == report.lapsed_at > 0.0
+        if has_lapsed and (self._last is None or self._last.since != report.lapsed_at):
+            has_stalled = report.stalled_at >= report.lapsed_at
+            is_silence = is_alone and not has_stalled and not served_on_s(self._view, self._node)
+            self._last = _Lapse(
+                incarnation=report.incarnation,
+                since=report.lapsed_at,
+                last_heard_at=max(one.at for one in report.heard) if is_silence else 0.0,
+                boots=frozenset(one.boot_id for one in report.heard),
+                owned=self._owned(report.incarnation),
+                was_reached=not is_alone or self._received_packets() != self._received_when_alone,
+            )
         last = self._last
         if last is None or last.resumption is not None:
             return
@@ -69,10 +79,10 @@ class OwnLapses:
             last.heard_again_at = report.now
         if report.suspended is not None:
             last.frozen = report.suspended
-        elif report.incarnation != last.incarnation or report.lease_until <= last.since:
-            self._last = None  # the incarnation has ended, which its member record will say
-        elif not last.resumed_at:
-            last.resumed_at = report.now
+        elif report.lease_until > last.since and not last.resumed_at:
+            last.resumed_at, last.is_new_incarnation = report.now, report.incarnation != last.incarnation
+            if last.is_new_incarnation and not (last.last_heard_at and last.heard_again_at):
+                self._last = None  # the member record says everything
 
     @property
     def due_at(self) -> float | None:
@@ -86,7 +96,7 @@ class OwnLapses:
         written, last = known.record if known is not None else LapsesFact(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
-            if made.silent_ms and any(obstacle(self._view, group) for group in made.killed):
+            if made.silent_ms and any(not has_reached_limit(self._view, group, made) for group in made.killed):
                 self._pauses.append(Pause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
         resumption = written.resumption
         if last is not None and last.resumption is not None:
@@ -102,24 +112,29 @@ class OwnLapses:
         self._pauses = [one for one in self._pauses if one in pauses]
         return LapsesFact(resumption=resumption, pauses=pauses)
 
-    def _resumption(self, last: _Suspension, at_s: float) -> Resumption:
-        view, was_silence = self._view, bool(last.last_heard_at and last.heard_again_at)
-        owned = sorted(
-            group
-            for group, known in view.assignments.items()
-            if (known.record.owner, known.record.incarnation) == (self._node, last.incarnation)
-            and known.record.phase in {"run", "stop"}
-            and view.resources_of.get(group)
-            and wants_online(view.intent(group))
-        )
+    def _resumption(self, last: _Lapse, at_s: float) -> Resumption:
+        was_silence = bool(last.last_heard_at and last.heard_again_at)
+        owned, frozen = (last.owned, ()) if last.is_new_incarnation else (self._owned(last.incarnation), last.frozen)
         return Resumption(
             at_s=round(at_s, 3),
             ago_ms=0,
             suspended_ms=_ms(last.resumed_at - last.since),
             since_heard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence and not last.was_reached else 0,
             silent_ms=_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
-            frozen=tuple(group for group in owned if group in last.frozen),
-            killed=tuple(group for group in owned if group not in last.frozen),
+            frozen=tuple(group for group in owned if group in frozen),
+            killed=tuple(group for group in owned if group not in frozen),
+            is_new_incarnation=last.is_new_incarnation,
+        )
+
+    def _owned(self, incarnation: str) -> tuple[str, ...]:
+        view = self._view
+        return tuple(
+            group
+            for group, known in sorted(view.assignments.items())
+            if (known.record.owner, known.record.incarnation) == (self._node, incarnation)
+            and known.record.phase in {"run", "stop"}
+            and view.resources_of.get(group)
+            and wants_online(view.intent(group))
         )
 
 
@@ -141,6 +156,21 @@ class NewResumptions:
 def interrupted_s(resumption: Resumption) -> float:
     """Return how long clients missed the frozen groups, in seconds."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
+
+
+def has_reached_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
+    """Return True if the node of a group that can be suspended had no lease for longer than the group allows."""
+    known = view.groups.get(group)
+    if known is None or obstacle(view, group):
+        return False
+    return resumption.suspended_ms >= 1000 * known.record.suspend_limit_s
+
+
+def why_killed(view: ClusterView, group: str, resumption: Resumption) -> str:
+    """Return why a node without a lease has killed this group."""
+    if has_reached_limit(view, group, resumption):
+        return f"it was suspended for {view.groups[group].record.suspend_limit_s} s, which is its suspend_limit_s"
+    return obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 
 def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:

@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.incidents.lapses import has_reached_limit, why_killed
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.reasons import node_name, node_title
 from quorate.model.incident import Incident, IncidentCause, IncidentEntry, PhaseDurations
@@ -108,7 +109,7 @@ class OpenIncident:
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
     resumed: dict[int, Resumption] = field(default_factory=dict)
-    """The nodes that were suspended and went on."""
+    """The nodes that had no lease for a while, and have reported why."""
     revisions: set[str] = field(default_factory=set)
     """The changes that named its nodes. A node that saw them in another order has chosen another one as the id."""
     is_new_start: bool = False
@@ -124,6 +125,13 @@ class OpenIncident:
         """Add a group that the incident concerns."""
         self.affected_groups[affected_group.group] = affected_group
         self.unsettled_groups.add(affected_group.group)
+
+    def add_kills(self, view: ClusterView, node: int, resumption: Resumption, lapsed_s: float) -> None:
+        """Add to the timeline why a node killed groups after it had lost its lease at `lapsed_s`."""
+        for group in [one for one in resumption.killed if one in view.groups][:EACH_GROUP_UP_TO]:
+            spec, why = view.groups[group].record, why_killed(view, group, resumption)
+            at_s = lapsed_s + (spec.suspend_limit_s if has_reached_limit(view, group, resumption) else 0.0)
+            self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
         """Close the group in this incident, because another incident has taken it over."""

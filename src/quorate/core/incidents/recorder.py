@@ -101,9 +101,13 @@ class IncidentRecorder:
             self._given_up = _failed_before(view)
             return
         for node, resumption in resumptions:
-            self._add_resumption(view, node, resumption, now_s)
+            if not resumption.is_new_incarnation:
+                self._add_resumption(view, node, resumption, now_s)
         for node in sorted(nodes):
             self._check_member(view, node, now_s, wall_s)
+        for node, resumption in resumptions:
+            if resumption.is_new_incarnation:
+                self._add_silence(view, node, resumption, now_s)
         self._note_coordinator(view, now_s)
         for group in sorted(groups):
             self._check_group(view, group, now_s)
@@ -238,6 +242,7 @@ class IncidentRecorder:
         name = node_name(view, node)
         made.timeline.add(lapsed_s, name, "suspends")
         made.timeline.add(resumed_s, name, "resumes", frozen=counted(len(resumption.frozen), "group"))
+        made.add_kills(view, node, resumption, lapsed_s)
         for group in (*resumption.frozen, *resumption.killed):
             if group in view.groups and group in view.assignments and group not in made.affected_groups:
                 number = view.assignments[group].record.number
@@ -249,6 +254,15 @@ class IncidentRecorder:
                     one.end("online", resumed_s + restarted_s)
                     made.unsettled_groups.remove(group)
         self._open[made.id] = made
+
+    def _add_silence(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
+        """Note that a lost node had only heard nobody. If that holds for several nodes, the networks have failed."""
+        for known in self._open.values():
+            if node in known.lost and len({*known.lost, *known.resumed}) > 1:
+                known.resumed[node] = resumption
+                known.add_kills(view, node, resumption, now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000)
+                if known.resumed.keys() >= set(known.lost):
+                    known.cause = "suspension"
 
     def _better_proof(self, view: ClusterView, record: MemberRecord, now_s: float) -> None:
         for known in self._open.values():
@@ -333,7 +347,8 @@ class IncidentRecorder:
             if affected_group.done:
                 known.unsettled_groups.discard(group)
         overdue = now_s >= known.began_s + MAX_OPEN_S
-        awaits_nodes = now_s < known.waits_until_s and not view.authority.up().keys() <= {*known.lost, *known.resumed}
+        heard = known.resumed.keys() if known.lapsed_s is not None else known.lost
+        awaits_nodes = now_s < known.waits_until_s and not view.authority.up().keys() <= set(heard)
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]

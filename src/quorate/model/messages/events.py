@@ -246,6 +246,9 @@ STEPS: Final[Messages] = {
         "group {group} starts to move to {to!n}",
         cause="Before the group starts on its new owner, it stops on its former owner.",
     ),
+    "kills": Message(
+        "kills group {group}: {reason}", cause="A node without a lease kills each group that it cannot keep frozen."
+    ),
     "no_authority": Message(
         "may run no resources any more",
         cause="The incident began when the lease of the node was over. Then the node ended its resources.",

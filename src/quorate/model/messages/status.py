@@ -94,14 +94,10 @@ PROBLEMS: Final[Messages] = {
         "node has a lease again. It is killed if another node has taken it over, or after its `suspend_limit_s`.",
         remedy="repair the networks, or start the other nodes",
     ),
-    "lease_short_for_silences": Message(
-        "{node!n} heard no other node for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
-        cause="Groups that cannot be suspended end with the lease of their node.",
-        remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
-    ),
-    "lease_short_for_stalls": Message(
-        "{node!n} stood still for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
-        cause="Snapshots, live migrations and swapping stop a machine. Other nodes take its groups after its lease.",
+    "lease_too_short_for_pauses": Message(
+        "{node!n} {pause:stood still} for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
+        cause="Snapshots, live migrations and swapping stop a machine, and other nodes take its groups after its "
+        "lease. If the networks are silent, groups that cannot be suspended end with the lease.",
         remedy="if a slower takeover is acceptable: quorate cluster set lease_ms={lease_ms}",
     ),
     "member_timings_wait": Message(
