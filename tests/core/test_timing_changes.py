@@ -103,12 +103,14 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     lapses = OwnLapses(2, cluster.view, iter(packets).__next__)
     other = Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
     lapses.note(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
-    lapses.note(
-        replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,)), WALL_S + 9.0
-    )
+    lapsed = replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,))
+    lapses.note(lapsed, WALL_S + 9.0)
     assert lapses.fact(10.0, WALL_S + 10.0) is None
     back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(replace(other, silent=False, at=11.6),))
     lapses.note(back, WALL_S + 11.6)
+    cluster.group("new")  # it arrives after the resumption, so it was neither frozen nor killed
+    cluster.resource("new-program", "new")
+    cluster.assigned(2, "new")
     resumption = written(cluster, lapses, 11.6 + REPORT_DELAY_S).resumption
     assert resumption is not None
     assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)

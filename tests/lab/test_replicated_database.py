@@ -117,6 +117,27 @@ def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Sc
     assert (primary_of(scenario), all(map(can_run, servers))) == (former, True)
 
 
+@pytest.mark.soak
+def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario) -> None:
+    """The kernel accepts a connection for the frozen server, which then says nothing."""
+    trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
+    trial.wait_for_replicas()
+    former = lab.machine(str(primary_of(scenario)))
+    (server,) = group_processes(lab, former, lambda line: line.partition(b"\0")[0].endswith(b"/bin/postgres"))
+    others = [machine for machine in lab.plan.node_machines if machine != former]
+    lab.cut(former.name, "others", networks=("a", "b"))
+    try:
+        scenario.until("the former primary is frozen", lambda: not can_run(server))
+        hosts = ",".join(f"10.77.9.{machine.number}" for machine in (former, *others))
+        source = f"host={hosts} user=postgres connect_timeout=2 target_session_attrs=read-write"
+        ask = f"/usr/lib/postgresql/15/bin/psql '{source}' -XAtqc 'SELECT 1' 2>&1 || true"
+        assert "timeout expired" in shell_on(scenario, "client", ask.replace(hosts, hosts.partition(",")[0]))
+        scenario.until("the new primary answers", lambda: shell_on(scenario, "client", ask) == "1\n", 60.0)
+    finally:
+        lab.heal()
+    trial.wait_for_replicas()
+
+
 def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenario: Scenario) -> None:
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import subprocess
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
@@ -114,11 +115,12 @@ def frozen_by_a_silence(lab: Lab, pids: Collection[int], at_least_s: float = 0.0
 def check_survivor_keeps_its_program(lab: Lab, survivor: int, lose_other: Callable[[], object]) -> None:
     """Let the idle one of two nodes fail. A program on the other node must keep its process."""
     cli = partial(Scenario(lab, print).cli, survivor)
-    program = ("--type", "generic_application", "--set", "command_line=/bin/sleep 86392", "--set", "user=root")
+    command = f"/bin/sleep 86392.{os.getpid()}"  # a lab on the loopback does not know the programs of its machines
+    program = ("--type", "generic_application", "--set", f"command_line={command}", "--set", "user=root")
     cli("group", "create", "kept", "--preferred", f"node{survivor}")
     cli("resource", "create", "kept", "--group", "kept", *program)
     cli("group", "online", "kept", "--wait")
-    (kept,) = group_processes(lab, lab.machine(survivor), lambda line: line.startswith(b"/bin/sleep\x0086392"))
+    kept = int(subprocess.check_output(("pgrep", "--full", "--exact", command)))
     lose_other()
     until("the other node is down", lambda: "down" in node_states(lab, survivor).values(), 3 * LIMIT_S)
     until("the same process goes on", lambda: can_run(kept))

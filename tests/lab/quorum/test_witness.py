@@ -17,6 +17,7 @@ import pytest
 from promises import check_nothing_lost
 from real_nodes.made_labs import group_names, quorate, quorate_output, shown, voters_up
 from real_nodes.real_processes import priority_of
+from real_nodes.silences import check_survivor_keeps_its_program
 from real_nodes.under_watch import until
 
 from quorate.lab import failover_phases
@@ -151,6 +152,14 @@ def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witn
     lab.power_on(1, PROGRAM)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
     quorate_output(lab, 1, "group", "delete", "written-while-away")
+
+
+@pytest.mark.soak
+@pytest.mark.root
+def test_loss_of_the_idle_node_restarts_nothing_on_the_other(lab: Lab, witness: Witness) -> None:
+    check_survivor_keeps_its_program(lab, 1, lambda: lab.power_off(2))
+    lab.power_on(2, PROGRAM)
+    until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
 
 
 @pytest.mark.soak

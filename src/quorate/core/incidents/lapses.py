@@ -114,7 +114,11 @@ class OwnLapses:
 
     def _resumption(self, last: _Lapse, at_s: float) -> Resumption:
         was_silence = bool(last.last_heard_at and last.heard_again_at)
-        owned, frozen = (last.owned, ()) if last.is_new_incarnation else (self._owned(last.incarnation), last.frozen)
+        owned, frozen = last.owned, last.frozen
+        if last.is_new_incarnation:
+            frozen = ()
+        else:  # people can have moved a group meanwhile, or taken it offline
+            owned = tuple(group for group in self._owned(last.incarnation) if group in owned)
         return Resumption(
             at_s=round(at_s, 3),
             ago_ms=0,

@@ -133,6 +133,11 @@ class OpenIncident:
             at_s = lapsed_s + (spec.suspend_limit_s if has_reached_limit(view, group, resumption) else 0.0)
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
+    def misses_report(self, view: ClusterView) -> bool:
+        """Return True if a node may still report that it had the same trouble."""
+        expected = {*view.authority.up(), *(self.lost if self.cause == "suspension" else ())}
+        return not expected <= set(self.lost if self.lapsed_s is None else self.resumed)
+
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
         """Close the group in this incident, because another incident has taken it over."""
         if group in self.unsettled_groups:

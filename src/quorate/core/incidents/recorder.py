@@ -196,7 +196,7 @@ class IncidentRecorder:
             made.detected_s = detected_s
         if stopped_s < detected_s - silent_s:
             made.timeline.add(stopped_s, lost, "no_authority")
-        if silent_s:
+        elif silent_s:
             made.timeline.add(detected_s - silent_s, lost, "silent")
         if seen is not None:
             made.timeline.add(seen.at_s, node_name(view, seen.author), "suspects", suspect=lost)
@@ -347,8 +347,7 @@ class IncidentRecorder:
             if affected_group.done:
                 known.unsettled_groups.discard(group)
         overdue = now_s >= known.began_s + MAX_OPEN_S
-        heard = known.resumed.keys() if known.lapsed_s is not None else known.lost
-        awaits_nodes = now_s < known.waits_until_s and not view.authority.up().keys() <= set(heard)
+        awaits_nodes = now_s < known.waits_until_s and known.misses_report(view)
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]
