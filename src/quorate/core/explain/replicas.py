@@ -58,7 +58,8 @@ def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: Replic
     if now.phase == "choose":
         found = replica_answers(view, now)
         return "answered" if found is not None and node in found.positions else "silent"
-    return "complete" if node in latest.setting.members else "catching_up"
+    # While an older record counts, an acknowledged change can be only on the nodes that this record names.
+    return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 
 
 def _acknowledged(view: ClusterView, spec: ResourceSpec, now: Assignment, setting: Setting) -> str:
