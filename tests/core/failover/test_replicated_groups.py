@@ -13,6 +13,7 @@ from quorate.control.groups.group import group_online
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.core.authority import purposes
+from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import Answered, CommitRequest
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
@@ -150,7 +151,7 @@ class ReplicatedCluster(SmallCluster):
         self.put(keys.SPEC_RESOURCE + "r", replace(self.view.resources["r"].record, **values))
 
     def accept_loss(self) -> None:
-        """Let a person run `quorate group online g --accept-loss`."""
+        """Let a person run `quorate group start g --accept-loss`."""
         change = group_online(self.view, "g", self._change_context("burnt down"), accept_loss=True)
         self.commit(change.guards, change.writes)
 
@@ -291,6 +292,16 @@ def roles(cluster: ReplicatedCluster) -> tuple[str, ...]:
     found = describe_replicas(cluster.view, "g")
     assert found is not None
     return (found.acknowledged, *(role for _, role in found.roles))
+
+
+def test_replicas_are_not_complete_while_changes_can_be_on_the_primary_alone() -> None:
+    cluster = ReplicatedCluster()
+    cluster.run()
+    ((resource, known),) = cluster.view.replication.items()
+    earlier = replace(known.record.durability[-1], setting=Setting())
+    record = replace(known.record, durability=(earlier, *known.record.durability))
+    cluster.view.replication[resource] = Known(record, known.revision)
+    assert roles(cluster)[1:] == ("primary", "catching_up", "catching_up")
 
 
 def test_description_says_which_node_has_the_primary_and_who_has_each_change() -> None:

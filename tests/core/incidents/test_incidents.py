@@ -159,6 +159,19 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
     assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_limit_s") in told(seen.one())
 
 
+def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the_last_node() -> None:
+    """Nodes 1 and 3 lost power at 10 s. The suspicions that node 2 sent then are written when they have booted."""
+    seen = Watched()
+    for node in (1, 3):
+        seen.suspected(node, 18.0, silent_ms=300)
+    back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=6600, frozen=("g",))
+    seen.cluster.put(keys.fact(2, "lapses"), LapsesFact(resumption=back))
+    seen.see(18.5, [keys.fact(2, "lapses")])
+    for node in (1, 3):
+        seen.down(node, 19.7)
+    assert seen.one().sentence == "nodes n1, n3 failed together; 1 group was suspended, none was restarted"
+
+
 def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_incident() -> None:
     seen = Watched()
     seen.cluster.member(1, incarnation_id="b")

@@ -110,6 +110,10 @@ class OpenIncident:
     """The nodes whose incarnations have ended."""
     resumed: dict[int, Resumption] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
+    have_run: set[int] = field(default_factory=set)
+    """The lost nodes whose machines ran all the time. They can report that they had only heard nobody."""
+    resumed_s: float = 0.0
+    """When the last suspended node went on."""
     revisions: set[str] = field(default_factory=set)
     """The changes that named its nodes. A node that saw them in another order has chosen another one as the id."""
     is_new_start: bool = False
@@ -135,8 +139,9 @@ class OpenIncident:
 
     def misses_report(self, view: ClusterView) -> bool:
         """Return True if a node may still report that it had the same trouble."""
-        expected = {*view.authority.up(), *(self.lost if self.cause == "suspension" else ())}
-        return not expected <= set(self.lost if self.lapsed_s is None else self.resumed)
+        is_alone = len({*self.lost, *self.resumed}) == 1
+        expected = (view.authority.up().keys() - set(self.lost)) | (set() if is_alone else self.have_run)
+        return not expected <= self.resumed.keys()
 
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
         """Close the group in this incident, because another incident has taken it over."""

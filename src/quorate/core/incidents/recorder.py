@@ -180,7 +180,7 @@ class IncidentRecorder:
         proof_text, lost = proof_sentence(proof), node_name(view, member.node)
         began_s = min(min(detected_s - silent_s, stopped_s) + served_on_s(view, member.node), now_s)
         has_run = proof in {"ended", "replaced"} and stopped_s < now_s
-        made = self._with_same_cause(view, member.node, began_s, has_run=has_run)
+        made = self._with_same_cause(view, member.node, began_s, began_s, has_run=has_run)
         made = made or OpenIncident(incident, "node_lost", member.node, proof_text, began_s, max(began_s, detected_s))
         made.lost.append(member.node)
         made.revisions.add(incident)
@@ -190,6 +190,7 @@ class IncidentRecorder:
             made.waits_until_s = now_s + REPORTS_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
         made.began_s, made.settled_s = min(made.began_s, began_s), now_s
         if has_run:
+            made.have_run.add(member.node)
             made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORTS_S)
         if made.cause == "suspension" and not any(one.silent_ms for one in made.resumed.values()):
             made.cause, made.node, made.detail = "node_lost", member.node, proof_text  # the others lost the database
@@ -213,16 +214,20 @@ class IncidentRecorder:
             made.add_group(AffectedGroup(group, name, member.node, member.node, movable_since_s, now.number))
         self._open[made.id] = made
 
-    def _with_same_cause(self, view: ClusterView, node: int, began_s: float, *, has_run: bool) -> OpenIncident | None:
-        """Return the open incident of other nodes that began at the same time.
+    def _with_same_cause(
+        self, view: ClusterView, node: int, began_s: float, until_s: float, *, has_run: bool
+    ) -> OpenIncident | None:
+        """Return the open incident of other nodes that began at the same time, or while one of them had no lease.
 
         `has_run` is True if the machine of `node` ran, so that its trouble began at some time within its last lease.
+        Without a majority, a suspicion reaches the database only when the nodes resume, and so seems to be new.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
         for known in self._open.values():
             apart_s = SAME_CAUSE_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
             is_new = known.cause != "resource_failed" and node not in (*known.lost, *known.resumed)
-            if is_new and (abs(known.began_s - began_s) <= apart_s or known.is_new_start):
+            overlaps = known.began_s <= until_s and began_s <= max(known.began_s, known.resumed_s)
+            if is_new and (abs(known.began_s - began_s) <= apart_s or overlaps or known.is_new_start):
                 return known
         return None
 
@@ -230,13 +235,13 @@ class IncidentRecorder:
         """Add a resumed node to the open incident with the same cause. Open an incident if there is none."""
         resumed_s = now_s - resumption.ago_ms / 1000
         began_s, lapsed_s = resumed_s - interrupted_s(resumption), resumed_s - resumption.suspended_ms / 1000
-        made = self._with_same_cause(view, node, began_s, has_run=True)
+        made = self._with_same_cause(view, node, began_s, resumed_s, has_run=True)
         made = made or OpenIncident(
             self._free_id(view.lapses[node].revision), "suspension", node, "", began_s, lapsed_s
         )
         made.revisions.add(str(view.lapses[node].revision))
         made.cause = "suspension" if resumption.silent_ms else made.cause
-        made.resumed[node], made.lapsed_s = resumption, lapsed_s
+        made.resumed[node], made.lapsed_s, made.resumed_s = resumption, lapsed_s, max(made.resumed_s, resumed_s)
         made.began_s, made.settled_s = min(made.began_s, began_s), max(made.settled_s, resumed_s)
         made.waits_until_s = now_s + REPORTS_S + min(resumption.suspended_ms / 1000, LONGEST_PAUSE_S)
         name = node_name(view, node)
