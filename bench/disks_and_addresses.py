@@ -158,7 +158,7 @@ def addresses_s(count: int) -> float:
         )
         assert done.returncode == 0, done.stderr
         began_s = boot_time_s()
-        scenario.cli(1, "group", "online", "many", "--wait")
+        scenario.cli(1, "group", "start", "many", "--wait")
         entries = failover_phases.read(lab.folder, began_s)
         return max(entry.at_s for entry in entries if entry.event == "group online") - began_s
     finally:

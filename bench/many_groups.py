@@ -53,7 +53,7 @@ send(changes)
 """
 
 START = f"""{SEND}
-send([ChangeRequest(path=f"/v1/groups/g{{name}}/online") for name in names])
+send([ChangeRequest(path=f"/v1/groups/g{{name}}/start") for name in names])
 """
 
 ASK = f"""

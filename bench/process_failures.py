@@ -116,7 +116,7 @@ class Soak:
         self.lab = self.scenario.lab
         self.scenario.bring_up()
         self.scenario.make_group(failback=False)  # a failback would interrupt the service on purpose
-        bound_s = self.scenario.ask("cluster", "status")["takeover_bound_s"]
+        bound_s = self.scenario.ask("status")["takeover_bound_s"]
         assert isinstance(bound_s, float)
         self.bound_ms = bound_s * 1000
         self.hang_ms = PROFILES[profile].hang_limit_s * 1000
@@ -128,7 +128,7 @@ class Soak:
             for machine in self.lab.plan.node_machines:
                 if "sentinel" not in backends.processes_by_role(self.lab.backend.processes(machine)):
                     self.lab.recipe(lambda _: None, PROGRAM).run(machine)
-            status = self.scenario.ask("cluster", "status")
+            status = self.scenario.ask("status")
             group = self.scenario.ask("group", "show", GROUP)
         except LabError:
             return False
@@ -147,7 +147,7 @@ class Soak:
             if self.scenario.owner().name != holder:
                 self.scenario.cli(1, "group", "move", GROUP, "--to", holder, "--wait")
             return {"owner": holder}
-        coordinator = str(self.scenario.ask("cluster", "status")["coordinator"])
+        coordinator = str(self.scenario.ask("status")["coordinator"])
         if self.scenario.owner().name == coordinator:
             other = next(name for name in names if name != coordinator)
             self.scenario.cli(1, "group", "move", GROUP, "--to", other, "--wait")

@@ -33,7 +33,7 @@ def faults(cluster: Cluster) -> dict[str, Callable[[], object]]:
     lab, node = cluster.lab, PREFERRED_NODE
 
     def drill(*words: str) -> Callable[[], object]:
-        return lambda: cluster.scenario.cli("node1", "drill", *words, "--wait", "--timeout-s", "120")
+        return lambda: cluster.scenario.cli("node1", "drill", *words, "--wait", "--timeout", "120")
 
     def power_off(*nodes: str) -> None:
         for one in nodes:

@@ -146,7 +146,7 @@ class Quorate(Database):
             *("--set", "access=host all all all trust"),
             *("--set", "data_folder=/var/lib/quorate/database/data"),
         )
-        cli(1, "group", "online", "db", "--wait")
+        cli(1, "group", "start", "db", "--wait")
         self._create_table()
 
     @override

@@ -88,7 +88,7 @@ def set_up(scenario: Scenario, grace_s: int) -> None:
         words = [word for setting in settings for word in ("--set", setting)]
         scenario.cli(1, "resource", "create", name, "--group", GROUP, "--type", kind, *words, *needs)
         needs = ("--depends-on", f"[{name}]")
-    scenario.cli(1, "group", "online", GROUP, "--wait")
+    scenario.cli(1, "group", "start", GROUP, "--wait")
 
 
 def run(scenario: Scenario, machine: str | int, *words: str) -> str:

@@ -1,4 +1,4 @@
-"""Measure `cluster status` with 64 nodes and 10,000 groups: its time, and how long it blocks the service's event loop.
+"""Measure `status` with 64 nodes and 10,000 groups: its time, and how long it blocks the service's event loop.
 
 Prints one line per figure, with its target. The event loop decides and renews leases, so queries must not block it.
 """
@@ -82,7 +82,7 @@ def main() -> None:
     world.write([(keys.SPEC_CLUSTER, encode(ClusterSpec(name="c", id="c")))])
     runs = [asyncio.run(measure(world.view)) for _ in range(3)]
     taken_s, still_s = max(taken for taken, _ in runs), max(still for _, still in runs)
-    what = f"cluster status, {NODES} nodes, {GROUPS} groups"
+    what = f"status, {NODES} nodes, {GROUPS} groups"
     report(what, taken_s, "s", STATUS_S)
     report(f"{what}: longest time in which the event loop is blocked", 1000 * still_s, "ms", 1000 * STILL_S)
 

@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no majority of its voters. No group fails over, and nobody can change the cluster.
-          next_step: See which nodes are missing with "quorate cluster status" on a node, and start them.
+          next_step: See which nodes are missing with "quorate status" on a node, and start them.
 
       - alert: QuorateNoFurtherLoss
         expr: >-
@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The scheduled backups of the cluster fail, or are late.
-          next_step: See the reason with "quorate cluster status".
+          next_step: See the reason with "quorate status".
 
       - alert: QuorateUpgradeNotFinished
         expr: min by (cluster) (quorate_node_release) > max by (cluster) (quorate_cluster_functional_level)

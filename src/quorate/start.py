@@ -13,7 +13,7 @@ import os
 import sys
 
 PATHS = {
-    "cluster status": "/v1/cluster",
+    "status": "/v1/cluster",
     "node list": "/v1/nodes",
     "group list": "/v1/groups",
     "resource list": "/v1/resources",
@@ -55,8 +55,9 @@ def status_text(words: list[str]) -> str:
 
     If `status_text` raises an exception, the ordinary command line must run too.
     """
-    path, as_json = PATHS.get(" ".join(words[:2])), words[2:] == ["--json"]
-    if path is None or not (as_json or len(words) == 2) or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
+    as_json = words[-1:] == ["--json"]
+    path = PATHS.get(" ".join(words[:-1] if as_json else words))
+    if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
         return ""
     if as_json:
         import json

@@ -108,7 +108,7 @@ async def test_wait_for_a_change_ends_when_its_caller_leaves_and_the_change_stay
         assert (await root.post("/v1/groups", json={"name": "web"})).is_success
         assert (await root.post("/v1/resources", json=SITE)).is_success
         revision = rest.world.view.position.revision
-        waiting = asyncio.create_task(operator.post("/v1/groups/web/online", params={"wait_s": 100}, timeout=None))
+        waiting = asyncio.create_task(operator.post("/v1/groups/web/start", params={"wait_s": 100}, timeout=None))
         await until(lambda: rest.world.view.position.revision > revision)
         assert (await operator.get("/v1/me")).status_code == 429
         waiting.cancel()
@@ -129,7 +129,7 @@ async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: 
             answer = await root.request(route.method, path, params={"preview": "true"} if route.changes else {})
             assert answer.status_code != 500, route.path
         rest.world.types = InstalledTypes()
-        assert (await root.post("/v1/groups/web/online")).is_success
+        assert (await root.post("/v1/groups/web/start")).is_success
 
 
 @pytest.mark.no_cover

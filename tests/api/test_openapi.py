@@ -48,7 +48,7 @@ OBJECTS: Final[tuple[tuple[str, Any], ...]] = (
     ("/v1/sets", {"name": "early", "groups": ["db"]}),
     ("/v1/fence", {"name": "pdu", "agent": "fence_twin", "plugs": {"node2": "7"}}),
     ("/v1/nodes/node1/pause", {}),
-    ("/v1/groups/web/online", {}),
+    ("/v1/groups/web/start", {}),
 )
 """The requests that create the objects of the cluster."""
 WORDS: Final = (

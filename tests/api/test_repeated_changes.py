@@ -52,7 +52,7 @@ async def test_repeated_request_makes_no_second_change_and_gets_the_same_answer(
 def example(kind: Any) -> Any:
     """Return the shortest JSON value of a type that the API accepts."""
     if kind is SeveralChanges:
-        return {"changes": [{"path": "/v1/groups/web/online"}]}
+        return {"changes": [{"path": "/v1/groups/web/start"}]}
     if isinstance(kind, type) and issubclass(kind, Value):
         return {field.name: example(field.type) for field in msgspec.structs.fields(kind) if field.required}
     if typing.get_origin(kind) is typing.Literal:
@@ -87,11 +87,11 @@ async def test_request_that_follows_a_change_never_changes_anything(rest: Rest) 
         await http.post("/v1/resources", json=SITE)
         await rest.world.assign("web", 1)
         given = {"change_id": change_id(rest)}
-        assert not (await http.post("/v1/groups/web/offline", params=given)).json()["changed"]
-        await http.post("/v1/groups/web/online")
+        assert not (await http.post("/v1/groups/web/stop", params=given)).json()["changed"]
+        await http.post("/v1/groups/web/start")
         await rest.world.report_desired_states("web")
         revision = rest.world.engine.engine.revision
-        followed = await http.post("/v1/groups/web/offline", params={**given, "follow": group, "wait_s": "0.05"})
+        followed = await http.post("/v1/groups/web/stop", params={**given, "follow": group, "wait_s": "0.05"})
         assert (followed.status_code, followed.json()["outcome"]) == (200, "pending")
     assert rest.world.engine.engine.revision == revision
 

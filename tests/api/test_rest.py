@@ -54,10 +54,10 @@ async def test_internal_fault_is_logged_with_the_route_but_without_data_of_the_r
 ) -> None:
     del rest.world.types
     async with rest.local() as http:
-        answer = await http.post("/v1/groups/chosen-name/online", params={"reason": "chosen-reason"})
+        answer = await http.post("/v1/groups/chosen-name/start", params={"reason": "chosen-reason"})
     assert (answer.status_code, codes(answer)) == (500, {"internal_fault"})
     (record,) = [record for record in caplog.records if record.name == "quorate.api"]
-    assert record.getMessage() == "POST /v1/groups/{name}/online"
+    assert record.getMessage() == "POST /v1/groups/{name}/start"
     assert "chosen" not in logging.Formatter().format(record)  # pytest also switches the log of accesses on
 
 
@@ -74,10 +74,10 @@ async def test_group_can_be_created_brought_online_and_shown_but_not_deleted_whi
         )
         assert answer.status_code == 202
         await rest.world.assign("web", 1)
-        pending = await http.post("/v1/groups/web/online", params={"wait_s": "0.05", "reason": "test"})
+        pending = await http.post("/v1/groups/web/start", params={"wait_s": "0.05", "reason": "test"})
         assert (pending.status_code, pending.json()["outcome"]) == (202, "pending")
         await rest.world.report_desired_states("web")
-        done = await http.post("/v1/groups/web/online", params={"wait_s": "30"})
+        done = await http.post("/v1/groups/web/start", params={"wait_s": "30"})
         assert (done.status_code, done.json()["changed"], done.json()["outcome"]) == (200, False, "done")
         shown = (await http.get("/v1/groups/web")).json()
         assert (shown["state"], shown["owner"], shown["resources"][0]["state"]) == ("online", "node1", "online")
@@ -103,11 +103,11 @@ async def test_online_request_is_answered_before_the_resource_is_online(rest: Re
             "offline",
             "offline",
         )
-        asked = await http.post("/v1/resources/s/online")
+        asked = await http.post("/v1/resources/s/start")
         assert (asked.status_code, asked.json()["outcome"]) == (202, "accepted")
         await rest.world.report_states("web", {"s": "starting"})
         assert (await http.get("/v1/resources/s")).json()["state"] == "starting"
-        again = await http.post("/v1/resources/s/online", params={"wait_s": "0.05"})
+        again = await http.post("/v1/resources/s/start", params={"wait_s": "0.05"})
         assert (again.status_code, again.json()["outcome"]) == (202, "pending")
         second = {**SITE, "name": "t"}
         await http.post("/v1/resources", json=second)
@@ -127,7 +127,7 @@ async def test_loss_of_changes_must_be_allowed_by_a_setting_or_accepted_while_re
         changed = await http.patch("/v1/resources/redis", json={"common": {"acceptable_loss": "none"}})
         assert codes(changed) == {"loss_not_allowed"}
         for query, code in (({}, "no_loss_to_accept"), ({"to": "node2"}, "loss_with_target")):
-            answer = await http.post("/v1/groups/cache/online", params={"accept_loss": "true", **query})
+            answer = await http.post("/v1/groups/cache/start", params={"accept_loss": "true", **query})
             assert codes(answer) == {code}
 
 
@@ -137,13 +137,13 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
     async with rest.local() as http:
         await http.post("/v1/groups", json={"name": "web"})
         await http.post("/v1/resources", json={**SITE, "possible_owners": ["node1", "node2"]})
-        assert codes(await http.post("/v1/groups/web/online", params={"to": "node2"})) == {"group_without_owner"}
+        assert codes(await http.post("/v1/groups/web/start", params={"to": "node2"})) == {"group_without_owner"}
         await world.assign("web", 1)
         revision = world.engine.engine.revision
-        assert codes(await http.post("/v1/groups/web/online", params={"to": "node3"})) == {"node_cannot_own"}
-        assert codes(await http.post("/v1/groups/web/online", params={"to": "node9"})) == {"name_unknown"}
+        assert codes(await http.post("/v1/groups/web/start", params={"to": "node3"})) == {"node_cannot_own"}
+        assert codes(await http.post("/v1/groups/web/start", params={"to": "node9"})) == {"name_unknown"}
         assert world.engine.engine.revision == revision
-        asking = asyncio.create_task(http.post("/v1/groups/web/online", params=at))
+        asking = asyncio.create_task(http.post("/v1/groups/web/start", params=at))
         while (move := world.view.intent(world.group_id("web")).move) is None:
             await world.events.wait_for_change()
         intent = world.view.intent(world.group_id("web"))
@@ -154,9 +154,9 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
         await world.put(answered, (keys.ASSIGNMENT + taken.group, taken))
         await world.report_desired_states("web")
         assert (await asking).json()["outcome"] == "done"
-        here = await http.post("/v1/groups/web/online", params=at)
+        here = await http.post("/v1/groups/web/start", params=at)
         assert (here.status_code, here.json()["changed"], here.json()["outcome"]) == (200, False, "done")
-        asking = asyncio.create_task(http.post("/v1/groups/web/online", params={"to": "node1", "wait_s": "30"}))
+        asking = asyncio.create_task(http.post("/v1/groups/web/start", params={"to": "node1", "wait_s": "30"}))
         while (intent := world.view.intent(world.group_id("web"))).move is None:
             await world.events.wait_for_change()
         failed = ResourceFact(state="offline", last_failure="exit 1", failed_at_s=1.0)
@@ -169,7 +169,7 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
         answer = (await asking).json()
         assert answer["outcome"] == "failed", "it stays where it is: whoever leads has refused the move"
         assert answer["problems"][0]["what"] == "group web did not move; it runs on node2"
-        asking = asyncio.create_task(http.post("/v1/groups/web/online", params={"to": "node1", "wait_s": "30"}))
+        asking = asyncio.create_task(http.post("/v1/groups/web/start", params={"to": "node1", "wait_s": "30"}))
         while (intent := world.view.intent(world.group_id("web"))).move is None:
             await world.events.wait_for_change()
         for node, after_s in ((1, 1.0), (3, 2.0)):
@@ -225,7 +225,7 @@ async def test_request_that_waits_is_answered_when_the_group_is_online(rest: Res
         await http.post("/v1/groups", json={"name": "web"})
         await http.post("/v1/resources", json=SITE)
         await rest.world.assign("web", 1)
-        waiting = asyncio.create_task(http.post("/v1/groups/web/online", params={"wait_s": "30"}))
+        waiting = asyncio.create_task(http.post("/v1/groups/web/start", params={"wait_s": "30"}))
         while not rest.world.view.intent(rest.world.group_id("web")).persistent_state:
             await rest.world.events.wait_for_change()
         await rest.world.report_desired_states("web")

@@ -81,7 +81,7 @@ def test_viewer_can_change_only_the_own_access() -> None:
 @pytest.mark.conformance("MV-11")
 def test_only_operators_and_administrators_can_move_a_group_or_take_it_offline() -> None:
     roles = {route.path: route.role for route in ROUTES if route.method == "POST"}
-    assert roles["/v1/groups/{name}/move"] == roles["/v1/groups/{name}/offline"] == Role.OPERATOR
+    assert roles["/v1/groups/{name}/move"] == roles["/v1/groups/{name}/stop"] == Role.OPERATOR
 
 
 async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refused(rest: Rest) -> None:

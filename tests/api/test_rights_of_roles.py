@@ -129,7 +129,7 @@ async def test_viewer_compares_a_file_with_installed_and_used_types(rest: Rest) 
 
 @pytest.mark.parametrize("role", ["viewer", "operator"])
 async def test_preview_needs_the_role_of_its_change_unless_it_only_shows_where_groups_go(rest: Rest, role: str) -> None:
-    for_everybody = {f"/v1/groups/{{name}}/{verb}" for verb in ("online", "offline", "move")}
+    for_everybody = {f"/v1/groups/{{name}}/{verb}" for verb in ("start", "stop", "move")}
     for_everybody |= {f"/v1/nodes/{{name}}/{verb}" for verb in ("drain", "resume", "stop", "restart")}
     before, preview = rest.world.engine.engine.revision, {"preview": "true"}
     async with rest.remote(role) as http:

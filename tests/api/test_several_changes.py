@@ -19,7 +19,7 @@ SERVICE: list[dict[str, Any]] = [
     {"path": "/v1/groups", "body": {"name": "shop"}},
     {"path": "/v1/resources", "body": {"name": "shop-app", "group": "shop", "type": "generic_application",
                                        "properties": APP}},
-    {"path": "/v1/groups/shop/online"},
+    {"path": "/v1/groups/shop/start"},
 ]  # fmt: skip
 
 
@@ -51,7 +51,7 @@ async def test_changes_are_made_together_and_recorded_as_one(world: NodeInMemory
     assert world.view.intent(resource.group).persistent_state
     (latest, *_) = (await http.get("/v1/history")).json()["changes"]
     assert (latest["record"]["object_name"], latest["record"]["reason"]) == ("a shop", "the shop opens")
-    assert (await http.post("/v1/groups/shop/offline")).is_success
+    assert (await http.post("/v1/groups/shop/stop")).is_success
     undone = await http.post(f"/v1/history/{latest['revision']}/revert", json={}, params={"preview": "true"})
     assert undone.is_success, undone.text
 

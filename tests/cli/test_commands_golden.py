@@ -35,7 +35,7 @@ def make_web(line: CommandLine) -> None:
 
 
 def test_status_of_a_new_cluster_shows_votes_timings_and_nodes(line: CommandLine) -> None:
-    assert line.run("cluster", "status") == golden(
+    assert line.run("status") == golden(
         """
         cluster      alpha (3b6bb8b8-0000-4000-8000-000000000001)
         coordinator  node1, epoch 1
@@ -56,9 +56,9 @@ def test_status_of_a_new_cluster_shows_votes_timings_and_nodes(line: CommandLine
 
 def test_group_and_its_resources_are_listed_with_state_and_owner(line: CommandLine) -> None:
     make_web(line)
-    assert line.run("group", "online", "web", "--wait", "--timeout-s", "0", status=3) == "web: not complete yet\n"
+    assert line.run("group", "start", "web", "--wait", "--timeout", "0", status=3) == "web: not complete yet\n"
     line.do(line.world.report_desired_states("web"))
-    assert line.run("group", "online", "web", "--wait") == "web: no change needed\n"
+    assert line.run("group", "start", "web", "--wait") == "web: no change needed\n"
     assert line.run("group", "list") == golden(
         """
         GROUP  STATE   DESIRED  OWNER  RESOURCES
@@ -82,7 +82,7 @@ def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -
     make_web(line)
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2")
     line.run("alert", "create", "ops", "--mail", "ops@example.org")
-    line.run("group-set", "create", "sites", "groups=web", "delay_s=7")
+    line.run("group-set", "create", "sites", "groups=web", "delay=7s")
     for words, kind, shown in (
         ("resource set site user=www-data RestartThreshold=7 --critical no", "resource show site", "www-data 7 false"),
         ("resource set site --set restart_threshold=5", "resource show site", "www-data 5 false"),
@@ -90,9 +90,9 @@ def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -
         ("group set web --set priority=1234 --set=failover_threshold=77", "group show web", "1234 77"),
         ("group create db priority=1235", "group show db", "1235"),
         ("node set node2 --set site=berlin", "node list", "berlin"),
-        ("cluster set --set history_keep_days=321", "cluster status", "321"),
+        ("cluster set --set history_keep_days=321", "status", "321"),
         ("alert set ops severity=error", "alert list", "error"),
-        ("group-set set sites delay_s=19", "group-set list", "19"),
+        ("group-set set sites delay=19s", "group-set list", "19"),
         ("fence set pdu ip=192.0.2.9", "fence list", "192.0.2.9"),
     ):
         line.run(*words.split())
@@ -137,7 +137,7 @@ def test_explain_shows_why_a_group_is_on_its_node_and_how_to_start_it(line: Comm
           - the desired state of the group is offline
 
         What would help
-          - quorate group online 'web'
+          - quorate group start 'web'
 
         Nodes
           NODE   NOW    RANK  WHY
@@ -160,7 +160,7 @@ def test_every_problem_is_printed_with_code_place_and_remedy(line: CommandLine) 
           → did you mean priority?
         """
     )
-    document = json.loads(line.run("group", "online", "wep", "--json", status=2))
+    document = json.loads(line.run("group", "start", "wep", "--json", status=2))
     assert [problem["code"] for problem in document["problems"]] == ["name_unknown"]
     assert "is not empty" not in line.run("group", "delete", "web", status=2)
 
@@ -189,7 +189,7 @@ def test_resource_set_changes_only_the_given_properties(line: CommandLine) -> No
 
 def test_move_drain_and_resume_commands_report_their_result(line: CommandLine) -> None:
     make_web(line)
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     line.do(line.world.report_desired_states("web"))
     assert line.run("group", "move", "web", "--to", "node2") == "web: is being moved\n"
     assert "operation_under_way" in line.run("group", "move", "web", status=2)
@@ -202,7 +202,7 @@ def test_token_create_with_quiet_prints_only_the_token(line: CommandLine) -> Non
     words = line.run("token", "create", "--quiet").split()
     assert len(words) == 1
     assert "expires" in line.run("token", "create")
-    assert "token_hours" in line.run("token", "create", "--hours", "0", status=2)
+    assert "token_hours" in line.run("token", "create", "--valid-for", "0", status=2)
 
 
 def test_exit_status_is_4_if_there_is_no_cluster_or_no_connection(
@@ -266,7 +266,7 @@ def test_views_of_a_resource_with_a_checkpoint_can_be_read(line: CommandLine) ->
     """The checkpoint was once among the scalar properties of its resource, and no client could read the answer."""
     make_web(line)
     line.run("resource", "checkpoint", "add", "site", "/srv/site")
-    for words in (("resource", "show", "site"), ("resource", "list"), ("group", "show", "web"), ("cluster", "status")):
+    for words in (("resource", "show", "site"), ("resource", "list"), ("group", "show", "web"), ("status",)):
         line.run(*words)
         json.loads(line.run(*words, "--json"))
 
@@ -274,10 +274,10 @@ def test_views_of_a_resource_with_a_checkpoint_can_be_read(line: CommandLine) ->
 @pytest.mark.conformance("GR-05")
 def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandLine) -> None:
     make_web(line)
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     line.do(line.world.report_desired_states("web"))
     assert "add --yes" in line.run("group", "destroy", "web", status=2)
-    assert "so it was not deleted" in line.run("group", "destroy", "web", "--yes", "--timeout-s", "0.1", status=3)
+    assert "so it was not deleted" in line.run("group", "destroy", "web", "--yes", "--timeout", "0.1", status=3)
     assert not line.world.view.intent(line.world.group_id("web")).persistent_state, "it is there, and goes offline"
     line.do(line.world.report_desired_states("web"))
     assert line.run("group", "destroy", "web", "--yes") == "web: destroyed\n"
@@ -289,7 +289,7 @@ def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandL
 @pytest.mark.conformance("GR-05")
 def test_one_destroy_command_stops_an_online_group_and_deletes_it(line: CommandLine) -> None:
     make_web(line)
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     world = line.world
     line.do(world.report_desired_states("web"))
 
@@ -367,13 +367,11 @@ def test_resource_maintenance_command_requires_a_reason_and_an_online_resource(l
     told = line.run("resource", "maintenance", "addr", status=2)
     assert "maintenance_without_reason" in told
     assert "resource_not_online" in told
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     line.do(line.world.report_desired_states("web"))
     told = line.run("resource", "maintenance", "addr", "--for", "2h", "--reason", "a new cable")
     assert "failed health checks are ignored" in told
-    assert "addr is in maintenance since 2027-01-15T08:00:00.000Z, started by root: a new cable" in line.run(
-        "cluster", "status"
-    )
+    assert "addr is in maintenance since 2027-01-15T08:00:00.000Z, started by root: a new cable" in line.run("status")
     assert "for 7200 s more" in line.run("explain", "resource", "addr")
     assert "has ended" in line.run("resource", "maintenance", "addr", "--off")
 

@@ -120,7 +120,7 @@ def test_only_objects_of_the_same_owner_are_removed(files: Files) -> None:
 def test_a_running_group_goes_on_and_the_preview_says_what_waits_for_a_restart(files: Files) -> None:
     line = files.line
     files.apply(WEB, *files.secret("site/secret_environment", "KEY=1"))
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     line.do(line.world.assign("web", 2))
     line.do(line.world.report_desired_states("web"))
     changed = WEB.replace("sleep 9", "sleep 8").replace("priority: 100", "priority: 200")

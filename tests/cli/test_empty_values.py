@@ -51,8 +51,8 @@ def test_every_option_refuses_an_empty_value_unless_it_has_a_meaning() -> None:
     "words",
     [
         ("group", "move", "db", "--to", ""),
-        ("group", "online", "db", "--to", ""),
-        ("node", "drain", "node1", "--target", ""),
+        ("group", "start", "db", "--to", ""),
+        ("node", "drain", "node1", "--to", ""),
         ("resource", "set", "disk", "--possible-owner", ","),
         ("quorum", "set", "--lower-priority", ""),
     ],

@@ -37,7 +37,7 @@ groups:
       more: {type: Generic Application, properties: {command_line: /bin/sleep 9, user: root}}
 """
 PREVIEWS: dict[str, tuple[str, ...]] = {
-    "cluster destroy --force": ("group web: site, addr go offline on node1", "group web: "),
+    "cluster destroy --yes": ("group web: site, addr go offline on node1", "group web: "),
     "cluster maintenance --reason work": (),
     "cluster resume-failover": (),
     "cluster rename beta": (),
@@ -71,9 +71,9 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "group destroy idle": (),
     "group maintenance web --reason work": (),
     "group move web --to node2": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come"),
-    "group offline web": ("group web: site, addr go offline on node1",),
-    "group online idle": ("group idle: one, two come online on node1",),
-    "group online idle --to node2": ("group idle moves from node1 to node2", "one, two come online on node2"),
+    "group stop web": ("group web: site, addr go offline on node1",),
+    "group start idle": ("group idle: one, two come online on node1",),
+    "group start idle --to node2": ("group idle moves from node1 to node2", "one, two come online on node2"),
     "group rename web net": (),
     "group set web priority=100": (),
     "resource add-dependency one two": (),
@@ -85,8 +85,8 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "resource fail site": ("group web: site goes offline on node1", "group web: site comes online on node1"),
     "resource maintenance site --reason work": (),
     "resource move-to-group one web": (),
-    "resource offline site": ("group web: site goes offline on node1",),
-    "resource online one": ("group idle: one comes online on node1",),
+    "resource stop site": ("group web: site goes offline on node1",),
+    "resource start one": ("group idle: one comes online on node1",),
     "resource remove-dependency site addr": (),
     "resource rename site page": (),
     "resource set addr --possible-owner node1": (),
@@ -94,7 +94,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "alert set ops --way webhook --target https://chat.example.org/7 --server - --severity error": (),
     "alert delete ops": (),
     "fence create pdu2 --agent fence_twin --node node1=1": (),
-    "fence set pdu --parameter ip=10.0.0.9": (),
+    "fence set pdu --set ip=10.0.0.9": (),
     "fence delete pdu": (),
     "quorum set --no-dynamic": (),
     "fault-domain create south": (),
@@ -113,7 +113,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "interface set INTERFACE --description front": (),
     "group-set create all --groups idle": (),
     "group-set delete both": (),
-    "group-set set both --delay-s 3": (),
+    "group-set set both --delay 3": (),
     "set group/web priority=100 node/node1 description=x": (),
     "apply -f CONFIGURATION": ("group web: more comes online on node1",),
     "token revoke TOKEN": (),
@@ -167,7 +167,7 @@ def make(line: CommandLine) -> dict[str, list[str]]:
         for name in names:
             line.run("resource", "create", name, "--group", group, *APP)
         if group != "idle":
-            line.run("group", "online", group)
+            line.run("group", "start", group)
     line.run("resource", "add-dependency", "site", "addr")
     line.run("resource", "checkpoint", "add", "two", "/srv/kept")
     line.do(arrange(line.world))

@@ -28,7 +28,7 @@ CHANGES: Final = (
     "fence create pdu --agent fence_twin --node node3=7",
     "fault-domain create berlin",
     "node set node1 site=berlin",
-    "group online web",
+    "group start web",
 )
 
 QUERIES: Final = {
@@ -38,7 +38,7 @@ QUERIES: Final = {
     "alert test": ("ops", "ops"),
     "availability": ("", "web"),
     "cluster certificate": ("", "none, because the cluster has no address of its own"),
-    "cluster status": ("", "alpha"),
+    "status": ("", "alpha"),
     "console": ("", "/sign-in?code="),
     "drill list": ("", "succeeded"),
     "explain group": ("web", "node1"),
@@ -137,7 +137,7 @@ def test_operation_that_is_under_way_is_listed_with_its_target(line: CommandLine
 def test_drain_that_cannot_finish_names_the_group_and_what_keeps_it(line: CommandLine) -> None:
     line.run("group", "create", "web")
     line.run(*shlex.split(CHANGES[1]), "--possible-owner", "node1")
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     line.do(line.world.assign("web", 1))
     line.do(line.world.report_desired_states("web"))
     told = line.run("node", "drain", "node1", "--wait", status=1)

@@ -68,7 +68,7 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
     line.do(run_in_host(line, None, ReportedState.CANNOT_HERE))
     change = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
     for words in (
-        "resource show site", "resource list", "group show web", "cluster status", "explain group web", "properties",
+        "resource show site", "resource list", "group show web", "status", "explain group web", "properties",
         "explain resource site", "fence list", "fence show pdu", f"history show {change}", "history diff 1",
     ):  # fmt: skip
         assert line.run(*words.split(), "--json")
@@ -87,5 +87,5 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
 
 
 def test_password_of_a_fence_device_is_refused_as_an_argument(line: CommandLine) -> None:
-    words = ("fence", "create", "other", "--agent", "fence_twin", "--node", "node1=1", "--parameter", "passwd=open")
+    words = ("fence", "create", "other", "--agent", "fence_twin", "--node", "node1=1", "--set", "passwd=open")
     assert "--secret-file passwd=FILE" in line.run(*words, status=2)

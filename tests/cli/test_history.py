@@ -71,7 +71,7 @@ def test_history_commands_show_compare_and_revert_a_change(line: CommandLine) ->
     told = json.loads(line.run("history", "show", change["id"], "--json"))
     assert told["objects"][0]["fields"] == [{"field": "quarantine_threshold", "before": 3, "after": 7}]
     line.run("group", "create", "web")
-    line.run("group", "online", "web")
+    line.run("group", "start", "web")
     newest = json.loads(line.run("history", "list", "--limit", "1", "--json"))["changes"][0]["id"]
     assert "it did not change the configuration" in line.run("history", "show", newest)
     assert "[nothing_to_revert at change]" in line.run("history", "revert", newest, status=2)

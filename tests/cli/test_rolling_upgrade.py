@@ -20,7 +20,7 @@ def test_upgrade_runs_the_command_for_each_node_and_ends_with_the_coordinator(li
     command = f"sh -c 'echo {{node}} {{address}} >> {told}'"
     done = json.loads(line.run("cluster", "upgrade", "--no-restart", "--command", command, "--json"))
     assert sorted(done["upgraded"]) == ["node1", "node2", "node3"]
-    status = json.loads(line.run("cluster", "status", "--json"))
+    status = json.loads(line.run("status", "--json"))
     assert done["upgraded"][-1] == status["coordinator"]
     assert [text.split()[0] for text in told.read_text().splitlines()] == done["upgraded"]
     assert "exit status 1" in line.run("cluster", "upgrade", "--no-restart", "--command", "false", status=2)
@@ -36,7 +36,7 @@ def test_upgrade_stops_before_a_node_that_the_cluster_needs(line: CommandLine) -
 
     line.do(prepare())
     told = line.root / "told"
-    words = ("cluster", "upgrade", "--no-restart", "--limit-s", "0", "--command", f"touch {told}", "--node", "node2")
+    words = ("cluster", "upgrade", "--no-restart", "--timeout", "0", "--command", f"touch {told}", "--node", "node2")
     assert "no other node can take web" in line.run(*words, status=2)
     assert not told.exists()
     line.run(*words, "--accept-outage")
@@ -104,7 +104,7 @@ def test_node_whose_groups_stay_is_not_rebooted_and_takes_groups_again(line: Com
         await line.world.report_desired_states("web")
 
     line.do(prepare())
-    words = ("cluster", "upgrade", "--limit-s", "0", "--command", "true", "--node", "node2")
+    words = ("cluster", "upgrade", "--timeout", "0", "--command", "true", "--node", "node2")
     assert "its groups stay" in line.run(*words, "--reboot", f"touch {line.root}/rebooted", status=2)
     assert not (line.root / "rebooted").exists()
     assert json.loads(line.run("node", "show", "node2", "--json"))["state"] == "up"

@@ -119,7 +119,7 @@ def test_status_command_works_if_the_service_refuses_to_make_text(
 
 
 def test_status_command_without_a_service_says_that_none_runs(line: CommandLine, tmp_path: Path) -> None:
-    status, shown, problems = run(line, START, "cluster status", QUORATE_ROOT=str(tmp_path))
+    status, shown, problems = run(line, START, "status", QUORATE_ROOT=str(tmp_path))
     assert (status, shown) == (4, b"")
     assert b"no_cluster_here" in problems
 
@@ -128,7 +128,7 @@ def test_status_command_ends_quietly_if_nobody_reads_its_output(line: CommandLin
     reading, writing = os.pipe()
     os.close(reading)
     done = subprocess.run(
-        [sys.executable, "-c", QUICK, "cluster", "status"],
+        [sys.executable, "-c", QUICK, "status"],
         env=complete(line, {}), stdout=writing, stderr=subprocess.PIPE, check=False, timeout=240,
     )  # fmt: skip
     os.close(writing)

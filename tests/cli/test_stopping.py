@@ -61,4 +61,4 @@ def test_wait_does_not_report_success_from_a_replica_without_the_change(
     line.do(line.world.report_desired_states("web"))
     for client in line.world.engine._clients:
         client.drop_watches()
-    assert "not complete yet" in line.run("group", "online", "web", "--wait", "--timeout-s", "0.5", status=3)
+    assert "not complete yet" in line.run("group", "start", "web", "--wait", "--timeout", "0.5", status=3)

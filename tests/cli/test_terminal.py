@@ -66,7 +66,7 @@ def test_every_help_text_is_shown_on_a_terminal_without_unicode() -> None:
 
 def test_problems_and_views_are_shown_on_a_terminal_without_unicode(line: CommandLine) -> None:
     assert "  -> " in line.run("group", "show", "nothing", status=2, charset="iso-8859-1")
-    for words in (("cluster", "status"), ("network", "matrix"), ("explain", "group", "web"), ("quorum", "show")):
+    for words in (("status",), ("network", "matrix"), ("explain", "group", "web"), ("quorum", "show")):
         line.run(*words, charset="iso-8859-1")
 
 

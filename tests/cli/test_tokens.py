@@ -41,7 +41,7 @@ def use(line: CommandLine, word: str, **values: object) -> None:
 def test_tokens_are_listed_without_their_secrets(line: CommandLine) -> None:
     assert listed(line) == []
     word = line.run("token", "create", "--quiet").strip()
-    made = json.loads(line.run("token", "create", "--witness", "--hours", "2", "--json"))
+    made = json.loads(line.run("token", "create", "--witness", "--valid-for", "2h", "--json"))
     shown = {token["id"]: token for token in listed(line)}
     assert {token["state"] for token in shown.values()} == {"open"}
     assert shown[made["id"]]["use"] == "witness"

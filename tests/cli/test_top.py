@@ -37,7 +37,7 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
                 "CommandLine=/bin/sleep 9", "--set", "user=root",
             )  # fmt: skip
             made.do(made.world.assign(group, owner))
-            made.run("group", "online", group)
+            made.run("group", "start", group)
         made.do(made.world.report_desired_states("web"))
         db = made.world.group_id("db")
         (program,) = made.world.view.resources_of[db]
@@ -113,7 +113,7 @@ async def test_change_of_the_cluster_shows_without_a_key_and_the_selection_stays
         await ann.select("web")
         line.run("group", "create", "archive")
         await ann.sees("archive")
-        line.run("group", "offline", "web")
+        line.run("group", "stop", "web")
         line.do(line.world.report_desired_states("web"))
         await ann.sees("▸ web      ○ offline by request")
 
@@ -239,7 +239,7 @@ def test_no_other_command_loads_textual() -> None:
 
 
 def test_command_refuses_to_run_without_a_terminal(line: CommandLine) -> None:
-    assert "quorate cluster status" in line.run("top", status=2)
+    assert "quorate status" in line.run("top", status=2)
     assert "--json" in line.run("top", "--json", status=2)
 
 

@@ -42,7 +42,9 @@ def test_refused_certificate_leaves_no_folder_and_an_existing_folder_gets_no_key
     line: CommandLine, tmp_path: Path
 ) -> None:
     assert "'boss' is not one of" in line.run("user", "certificate", "ann", "--role", "boss", status=2)
-    assert "certificate_days" in line.run("user", "certificate", "ann", "--role", "viewer", "--days", "0", status=2)
+    assert "certificate_days" in line.run(
+        "user", "certificate", "ann", "--role", "viewer", "--valid-for", "0", status=2
+    )
     assert not (tmp_path / "alpha-ann").exists()
     (tmp_path / "alpha-ann").mkdir()
     assert "folder_unusable" in line.run("user", "certificate", "ann", "--role", "viewer", status=2)
@@ -52,7 +54,7 @@ def test_refused_certificate_leaves_no_folder_and_an_existing_folder_gets_no_key
 
 def problems(line: CommandLine) -> list[dict[str, str]]:
     """Return the problems with certificates of users from the status."""
-    shown = json.loads(line.run("cluster", "status", "--json"))["problems"]
+    shown = json.loads(line.run("status", "--json"))["problems"]
     return [problem for problem in shown if problem["code"].startswith("user_certificate_")]
 
 
@@ -67,7 +69,7 @@ def give_proposed(line: CommandLine, remedy: str, tmp_path: Path) -> None:
 def test_status_warns_before_a_certificate_expires(
     line: CommandLine, tmp_path: Path, days: str, warned_days: int
 ) -> None:
-    line.run("user", "certificate", "ann", "--role", "operator", "--days", days)
+    line.run("user", "certificate", "ann", "--role", "operator", "--valid-for", f"{days}d")
     line.world.now_s += (int(days) - warned_days) * 86_400 - 1
     assert problems(line) == []
     line.world.now_s += 2
@@ -82,7 +84,7 @@ def test_status_warns_before_a_certificate_expires(
 
 def test_expired_certificate_is_named_until_its_holder_has_a_valid_one(line: CommandLine, tmp_path: Path) -> None:
     """The status does not propose to revoke all access of a user who has a valid certificate."""
-    line.run("user", "certificate", "ann", "--role", "operator", "--days", "10")
+    line.run("user", "certificate", "ann", "--role", "operator", "--valid-for", "10d")
     line.world.now_s += 11 * 86_400
     (problem,) = problems(line)
     assert problem["what"] == "the certificate of user ann has expired"

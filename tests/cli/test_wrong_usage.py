@@ -16,7 +16,9 @@ CODES = {
     "group create \udce9": "argument_undecodable",
     "cluster backup": "backup_action_form",
     "cluster restor FILE": "command_unknown",
-    "group maintenance web --for 2x": "duration_form",
+    "group maintenance web --for 2x": "amount_form",
+    "token create --valid-for 24": "amount_too_fine",
+    "group stop web --timeout 2h": "amount_range",
     "cluster start": "force_quorum_missing",
     "group destroy web": "group_deletion_not_confirmed",
     "cluster create --name a --node-name n --network a=1 --network a=2": "name_given_twice",
@@ -77,10 +79,10 @@ def test_misspelt_command_or_option_is_answered_with_the_most_similar_name() -> 
     assert shown("grop", "list") == dedent(
         """\
         error: quorate has no command 'grop' [command_unknown]
-          → did you mean group?
+          → did you mean quorate group?
         """
     ).replace("quorate has", "main has")
-    assert "did you mean --preview?" in shown("group", "online", "web", "--previw")
+    assert "did you mean --preview?" in shown("group", "start", "web", "--previw")
 
 
 def test_all_wrong_pairs_of_an_option_are_reported_at_once() -> None:

@@ -224,7 +224,7 @@ PARSERS: Final = {
             b"GET /v1/history/diff?since=1&until=2&object=web",
             b"GET /v1/properties?kind=group&object=web",
             b"GET /v1/quorum/would-hold?without=node2,node3",
-            b"POST /v1/groups/web/offline?reason=test&wait_s=0&ignore_locked=true&preview=no",
+            b"POST /v1/groups/web/stop?reason=test&wait_s=0&ignore_locked=true&preview=no",
         ),
         (Refused,),
         effort=50,

@@ -47,7 +47,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         return cluster.execute("client", "sh", "-c", f"env {settings} {command} || true")
 
     def answered_by() -> str:
-        answer = ask(f"{program} cluster status --json")
+        answer = ask(f"{program} status --json")
         return str(json.loads(answer)["as_of"]["answered_by"]) if '"as_of"' in answer else ""
 
     def quorate(command: str) -> None:

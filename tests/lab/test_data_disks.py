@@ -28,7 +28,7 @@ def cluster(three_machines: Cluster, disks: SharedDisks) -> Iterator[Cluster]:
     for number in (1, 2):
         disks.attach(number)
     make(three_machines, "first", DISK, "node1")
-    quorate_output(three_machines.lab, 3, "group", "online", "first", "--wait")
+    quorate_output(three_machines.lab, 3, "group", "start", "first", "--wait")
     yield three_machines
     for group in ("first", "second"):
         quorate(three_machines.lab, 3, "group", "destroy", group, "--yes")
@@ -46,7 +46,7 @@ def make(cluster: Cluster, group: str, device: str, node: str) -> None:
 def test_disk_is_not_used_a_second_time_under_another_name(cluster: Cluster) -> None:
     other_name = cluster.execute("node2", "realpath", DISK).strip()
     make(cluster, "second", other_name, "node2")
-    quorate(cluster.lab, 3, "group", "online", "second", "--wait")
+    quorate(cluster.lab, 3, "group", "start", "second", "--wait")
     assert "/run/second" not in cluster.execute("node2", "cat", "/proc/mounts")
     assert "belongs to resource first-disk" in shown(cluster.lab, "resource", "show", "second-disk")["last_failure"]
     quorate_output(cluster.lab, 3, "group", "destroy", "second", "--yes")
@@ -56,7 +56,7 @@ def test_disk_is_not_used_a_second_time_under_another_name(cluster: Cluster) -> 
 
 def test_status_warns_before_the_disk_is_full(cluster: Cluster) -> None:
     def warns() -> bool:
-        return "of resource first-disk on node1 has used 9" in str(shown(cluster.lab, "cluster", "status"))
+        return "of resource first-disk on node1 has used 9" in str(shown(cluster.lab, "status"))
 
     free = int(cluster.execute("node1", "df", "--block-size=1", "--output=avail", "/run/first").split()[1])
     cluster.execute("node1", "fallocate", "--length", str(free * 95 // 100), "/run/first/filler")

@@ -23,15 +23,15 @@ def test_group_that_requires_fencing_waits_until_an_operator_confirms_its_node_o
             command = "command_line=/bin/sleep 86395.5"
             kind = (*A_PROGRAM, "--set", command)
             quorate_output(lab, 1, "resource", "create", f"{name}-app", "--group", name, *kind)
-            quorate_output(lab, 1, "group", "online", name, "--wait")
-        assert "fence_device_missing" in quorate(lab, 1, "cluster", "status").stdout
+            quorate_output(lab, 1, "group", "start", name, "--wait")
+        assert "fence_device_missing" in quorate(lab, 1, "status").stdout
 
         lab.power_off(3)
         until("the other one has left", lambda: shown(lab, "group", "show", "bold").get("owner") != "node3", LIMIT_S)
         group = shown(lab, "group", "show", "careful")
         assert (group["owner"], shown(lab, "node", "show", "node3")["proof"]) == ("node3", "lease_over")
         assert "the proof 'fenced'" in quorate_output(lab, 1, "explain", "group", "careful")
-        assert "required_proof_missing" in quorate_output(lab, 1, "cluster", "status")
+        assert "required_proof_missing" in quorate_output(lab, 1, "status")
         assert quorate(lab, 1, "group", "set", "careful", "required_proof=lease").returncode == 2
 
         quorate_output(lab, 1, "node", "confirm-off", "node3", "--yes", "--reason", "looked")

@@ -20,7 +20,7 @@ def test_isolated_node_returns_by_itself_after_its_group_has_moved(three_machine
     cluster = three_machines
     with under_watch(cluster):
         cluster.scenario.cli(1, "drill", "crash", "server", "--wait")
-        cluster.scenario.cli(1, "drill", "isolate", "node2", "--wait", "--timeout-s", "100")
+        cluster.scenario.cli(1, "drill", "isolate", "node2", "--wait", "--timeout", "100")
         until("the filter is gone", lambda: not cluster.execute("node2", "nft", "list tables ip").count("drill"))
     isolation, crash = drills(cluster)
     assert [(one["state"], [g["group"] for g in one["groups"]]) for one in (isolation, crash)] == [

@@ -24,7 +24,7 @@ LIMIT_S = 60.0
 @pytest.fixture(scope="module")
 def lab(two_nodes: Lab) -> Iterator[Lab]:
     """Two nodes that vote. No other file can use this cluster afterwards, because the tests destroy it."""
-    quorate_output(two_nodes, 1, "quorum", "set", "node_majority", "--wait", "--timeout-s", "40")
+    quorate_output(two_nodes, 1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     yield two_nodes
     SHARED.close()
 
@@ -37,7 +37,7 @@ def values(lab: Lab) -> list[int]:
 def test_machine_of_a_running_node_reports_its_state_and_cannot_be_cleaned_up(lab: Lab) -> None:
     assert values(lab) == [19, 19]
     assert "running" in quorate_output(lab, 2, "node", "state")
-    refused = quorate(lab, 2, "node", "cleanup", "--force")
+    refused = quorate(lab, 2, "node", "cleanup", "--yes")
     assert refused.returncode == 2
     assert "node_runs" in refused.stderr
 
@@ -47,7 +47,7 @@ def test_cluster_and_node_can_be_renamed_while_groups_run(lab: Lab) -> None:
     quorate_output(lab, 1, "node", "rename", "node2", "annex")
     quorate_output(lab, 1, "cluster", "rename", "omega")
     assert node_states(lab) == {"node1": "up", "annex": "up"}
-    told = json.loads(quorate_output(lab, 2, "cluster", "status", "--json"))
+    told = json.loads(quorate_output(lab, 2, "status", "--json"))
     assert (told["name"], told["as_of"]["answered_by"], told["groups"][0]["owner"]) == ("omega", "annex", "annex")
     here = json.loads(quorate_output(lab, 2, "node", "state", "--json"))
     assert (here["node"], here["cluster"]) == ("annex", "omega")
@@ -78,7 +78,7 @@ def test_cluster_stop_ends_every_node_and_groups_return_after_the_next_start(lab
 def test_cluster_destroy_leaves_every_machine_without_a_cluster(lab: Lab) -> None:
     assert "destruction_not_confirmed" in quorate(lab, 1, "cluster", "destroy").stderr
     assert node_states(lab) == {"node1": "up", "annex": "up"}
-    quorate_output(lab, 1, "cluster", "destroy", "--force", "--wait", "--reason", "moved out")
+    quorate_output(lab, 1, "cluster", "destroy", "--yes", "--wait", "--reason", "moved out")
     until("both machines are nothing", lambda: values(lab) == [1, 1], LIMIT_S)
     assert lab.backend.processes(lab.machine(1)) == lab.backend.processes(lab.machine(2)) == []
     kept = lab.folder / "node2/root/var/lib/quorate.retired-node-2/identity.json"
@@ -97,8 +97,8 @@ def test_cleanup_turns_a_stopped_node_into_a_machine_without_a_cluster(lab: Lab)
     assert refused.returncode == 2
     assert "cleanup_not_confirmed" in refused.stderr
     assert values(lab) == [3, 1]
-    assert "quorate.retired-node-1.2" in quorate_output(lab, 1, "node", "cleanup", "--force"), (
+    assert "quorate.retired-node-1.2" in quorate_output(lab, 1, "node", "cleanup", "--yes"), (
         "an older one is there already"
     )
     assert values(lab) == [1, 1]
-    assert quorate_output(lab, 1, "node", "cleanup", "--force") == "no change needed\n"
+    assert quorate_output(lab, 1, "node", "cleanup", "--yes") == "no change needed\n"

@@ -66,7 +66,7 @@ def without_node3(lab: Lab) -> None:
     until("the machine has stepped aside", lambda: ended(lab, 3), LIMIT_S)
 
     def has_new_keys() -> bool:
-        status = shown(lab, "cluster", "status")
+        status = shown(lab, "status")
         return bool(status) and "keys_being_replaced" not in str(status["problems"])
 
     until("the keys are replaced", has_new_keys, LIMIT_S)  # two voters have no majority while one of them restarts
@@ -119,7 +119,7 @@ def test_evicted_node_that_is_up_moves_its_groups_away_and_leaves_the_cluster(la
         *(lab, 1, "resource", "create", "sleeper", "--group", "app", *A_PROGRAM),
         *("--set", "command_line=/bin/sleep 86397.5", "--possible-owner", "node3"),
     )
-    quorate_output(lab, 1, "group", "online", "app", "--wait")
+    quorate_output(lab, 1, "group", "start", "app", "--wait")
     told = refused(lab, 1, "node", "evict", "node3")
     assert "group_stays" in told
     assert "resource_without_owner" in told
@@ -178,7 +178,7 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     )
     for number in (1, 2):
         until("its certificates open nothing", lambda n=number: opens_database(lab, n, *forged) == [False] * 2, LIMIT_S)  # type: ignore[misc]
-    status = json.loads(quorate_output(lab, 1, "cluster", "status", "--json"))
+    status = json.loads(quorate_output(lab, 1, "status", "--json"))
     assert status["store"]["voters"] == ["node1", "node2"]
     lab.power_on(3, PROGRAM)
     until("the machine has stepped aside", lambda: ended(lab, 3), LIMIT_S)

@@ -22,7 +22,7 @@ def lab(three_nodes: Lab) -> Lab:
     quorate_output(three_nodes, 1, "group", "create", "app", "--preferred", "node2,node3")
     words = ("--group", "app", "--type", TYPE, "--set", f"obstacle={obstacle(three_nodes)}")
     quorate_output(three_nodes, 1, "resource", "create", "part", *words)
-    quorate_output(three_nodes, 1, "group", "online", "app", "--wait")
+    quorate_output(three_nodes, 1, "group", "start", "app", "--wait")
     return three_nodes
 
 
@@ -42,7 +42,7 @@ def test_group_does_not_move_until_its_resource_can_stop(lab: Lab) -> None:
     assert moved.returncode != 0
     assert "does not stop" in moved.stderr
     assert shown(lab, "group", "show", "app")["owner"] == "node2"
-    assert "resource_does_not_stop" in quorate_output(lab, 1, "cluster", "status")
+    assert "resource_does_not_stop" in quorate_output(lab, 1, "status")
     assert "made up its mind" in quorate_output(lab, 1, "explain", "group", "app")
     obstacle(lab).unlink()
     until("it has moved", lambda: stands(lab, "node3"), LIMIT_S)

@@ -62,7 +62,7 @@ def dropping(cluster: Cluster, nodes: tuple[str, ...], arriving: str, leaving: s
 
 def problems(cluster: Cluster, asked: str = "node1") -> dict[str, str]:
     """Return the problems in the status of a node: code and text of each."""
-    found = cluster.read_json(asked, "cluster", "status")["problems"]
+    found = cluster.read_json(asked, "status")["problems"]
     assert isinstance(found, list)
     return {str(problem["code"]): str(problem["what"]) for problem in found}
 
@@ -95,7 +95,7 @@ def until_all_vote(cluster: Cluster) -> None:
 
 def voters_up(cluster: Cluster) -> list[str]:
     """Return the voters that are up, as the status counts them."""
-    store = cluster.read_json("node1", "cluster", "status")["store"]
+    store = cluster.read_json("node1", "status")["store"]
     assert isinstance(store, dict)
     return list(store["voters_up"])
 
@@ -129,7 +129,7 @@ def test_network_that_loses_large_packets_is_reported_and_not_used(cluster: Clus
         with dropping(cluster, ("node3",), *large):
             named = "network a loses large packets between node3 and the other nodes"
             until_named(cluster, "network_loses_large_packets", named)
-            cluster.scenario.cli("node1", "group", "move", GROUP, "--to", "node3", "--wait", "--timeout-s", "20")
+            cluster.scenario.cli("node1", "group", "move", GROUP, "--to", "node3", "--wait", "--timeout", "20")
             cluster.until_answering("node3")
         until_healthy(cluster)
 
@@ -300,7 +300,7 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * LIMIT_S)
         cluster.lab.power_on("node3", PROGRAM)
         assert "its disk has changes that the database does not have" in until_told(cluster, "store_member_ahead")
-        cluster.scenario.cli("node1", "group", "online", GROUP, "--wait")
+        cluster.scenario.cli("node1", "group", "start", GROUP, "--wait")
         cluster.scenario.cli("node1", "node", "rebuild-member", "node3", "--wait")
         for node in NODES:
             for path in state(cluster, node).glob("copy-r*.tar"):

@@ -46,7 +46,7 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")
     words = ["fence", "create", "pdu", "--agent", "fence_of_tests", "--node", "node3=7"]
-    words += ["--parameter", f"folder={short}", "--secret-file", f"pin={short}/pin"]
+    words += ["--set", f"folder={short}", "--secret-file", f"pin={short}/pin"]
     until("its service is back", lambda: bool(shown(lab, "fence", "list")), LIMIT_S)
     created = quorate(lab, 1, *words)
     assert created.returncode == 0, created.stderr
@@ -61,7 +61,7 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     words = ["--group", "app", "--type", "generic_application", "--set", program, "--set", f"user={OWN_USER}"]
     made = quorate(lab, 1, "resource", "create", "app", *words, "--secret-file", f"secret_environment={short}/env")
     assert made.returncode == 0, made.stderr
-    assert quorate(lab, 1, "group", "online", "app", "--wait").returncode == 0
+    assert quorate(lab, 1, "group", "start", "app", "--wait").returncode == 0
     until("the program has its secret", lambda: (short / "seen").read_text() == "hidden\n", LIMIT_S)
 
     lab.power_off(3)

@@ -39,7 +39,7 @@ def test_wrong_check_only_warns_and_proven_check_protects_after_a_failover(lab: 
     answer = quorate(lab, 2, "resource", "set", "served", "--health-check", f"command:/bin/ls {healthy}", *words)
     assert (answer.returncode, "health_check_never_passed" in answer.stderr) == (0, True), answer.stderr
     assert "No such file" in answer.stderr
-    assert "health_check_never_passed" in quorate_output(lab, 1, "cluster", "status")
+    assert "health_check_never_passed" in quorate_output(lab, 1, "status")
     healthy.touch()
     until("the check passes", lambda: group(lab)["resources"][0]["health_check"] == "passes", LIMIT_S)
     assert (group(lab)["owner"], group(lab)["failures"]) == ("node1", {"this_node": 0, "other_nodes": 0})

@@ -38,7 +38,7 @@ def lab() -> Iterator[Lab]:
         quorate_output(made, 1, "group", "create", "app")
         words = ("--group", "app", "--type", "generic_application", "--set", program, "--set", f"user={OWN_USER}")
         quorate_output(made, 1, "resource", "create", "app", *words)
-        quorate_output(made, 1, "group", "online", "app", "--wait")
+        quorate_output(made, 1, "group", "start", "app", "--wait")
         yield made
 
 
@@ -64,7 +64,7 @@ def switch(pids: list[int], fault: Fault) -> None:
 @contextlib.contextmanager
 def failover_during(lab: Lab, fault: Fault) -> Iterator[None]:
     """Let node3 fail with the group while the services of the other nodes have this fault."""
-    until("all vote", lambda: len(shown(lab, "cluster", "status").get("store", {}).get("voters_up", ())) == 3, LIMIT_S)
+    until("all vote", lambda: len(shown(lab, "status").get("store", {}).get("voters_up", ())) == 3, LIMIT_S)
     quorate_output(lab, 1, "group", "move", "app", "--to", "node3", "--wait")
     pids, before = services(lab), starts(lab)
     switch(pids, fault)
@@ -76,7 +76,7 @@ def failover_during(lab: Lab, fault: Fault) -> Iterator[None]:
 
 
 def failed_tasks(lab: Lab, node: int) -> str:
-    problems = shown(lab, "cluster", "status")["problems"]
+    problems = shown(lab, "status")["problems"]
     return next(
         (one["what"] for one in problems if (one["code"], one["where"]) == ("tasks_failed", f"node.node{node}")), ""
     )
@@ -104,7 +104,7 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
     until("the services are back", lambda: len(services(lab)) == 2 and bool(shown(lab, "fence", "list")), LIMIT_S)
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")
-    words = ("--node", "node3=7", "--parameter", f"folder={short}", "--secret-file", f"pin={short}/pin")
+    words = ("--node", "node3=7", "--set", f"folder={short}", "--secret-file", f"pin={short}/pin")
     quorate_output(lab, 1, "fence", "create", "pdu", "--agent", "fence_of_tests", *words)
     with failover_during(lab, "full pools"):
         until("the agent has switched node3 off", lambda: (short / "7").read_text() == "off", LIMIT_S)

@@ -32,7 +32,7 @@ def lab() -> Iterator[Lab]:
 def from_outside(home: Path) -> int:
     """Ask for the status over the network with the certificate in this home folder, as outside the cluster."""
     environment = {"HOME": str(home), "PATH": os.environ["PATH"]}
-    return subprocess.run((*PROGRAM, "cluster", "status"), env=environment, capture_output=True, check=False).returncode
+    return subprocess.run((*PROGRAM, "status"), env=environment, capture_output=True, check=False).returncode
 
 
 def test_node_that_was_off_and_administrator_reconnect_after_keys_are_replaced(lab: Lab, tmp_path: Path) -> None:

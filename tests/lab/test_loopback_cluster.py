@@ -147,8 +147,8 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
     shared = set(parents(before))
     assert sleepers(lab, 1) == [before], "it takes effect when it has been offline"
     assert not shared & set(own_hosts())
-    quorate_output(lab, 1, "resource", "offline", "sleeper", "--wait")
-    quorate_output(lab, 1, "resource", "online", "sleeper", "--wait")
+    quorate_output(lab, 1, "resource", "stop", "sleeper", "--wait")
+    quorate_output(lab, 1, "resource", "start", "sleeper", "--wait")
     (host,) = own_hosts()
     (running,) = sleepers(lab, 1)
     assert host in set(parents(running)) - shared
@@ -164,8 +164,8 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
     until("the resource runs anew in a new host", lambda: bool(set(sleepers(lab, 1)) - {again}), LIMIT_S)
     assert backends.processes_by_role(lab.backend.processes(lab.machine(1)))["service"] == service
     quorate_output(lab, 1, "resource", "set", "sleeper", "--separate-monitor", "false")
-    quorate_output(lab, 1, "resource", "offline", "sleeper", "--wait")
-    quorate_output(lab, 1, "resource", "online", "sleeper", "--wait")
+    quorate_output(lab, 1, "resource", "stop", "sleeper", "--wait")
+    quorate_output(lab, 1, "resource", "start", "sleeper", "--wait")
     until("its own host is no more", lambda: own_hosts() == [], LIMIT_S)
     quorate_output(lab, 1, "group", "show", "app")
 
@@ -180,7 +180,7 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
         *(lab, 1, "resource", "create", "blocker", "--group", "bad", "--type", "misbehaving_types:BlocksOnline"),
         *("--deadlock-timeout-ms", "1000", "--restart-action", "0"),
     )
-    quorate_output(lab, 1, "group", "online", "bad")
+    quorate_output(lab, 1, "group", "start", "bad")
     until("it has failed", lambda: state("bad") == "failed", LIMIT_S)
     until("the other group is online", lambda: len(sleepers(lab, 1)) == 1 and state("app") == "online", LIMIT_S)
     quorate_output(lab, 1, "group", "destroy", "bad", "--yes")
@@ -223,11 +223,11 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     )
     quorate_output(lab, 1, "resource", "create", "p", "--group", "one", *A_PROGRAM,
          "--set", "command_line=/bin/sleep 86398")  # fmt: skip
-    quorate_output(lab, 1, "group", "online", "one", "--to", "node1", "--wait")
+    quorate_output(lab, 1, "group", "start", "one", "--to", "node1", "--wait")
     quorate_output(lab, 1, "resource", "rename", "r", "s")
     quorate_output(lab, 1, "resource", "add-dependency", "s", "p")
     quorate_output(lab, 1, "resource", "remove-dependency", "s", "p")
-    quorate_output(lab, 1, "group", "offline", "one", "--wait")
+    quorate_output(lab, 1, "group", "stop", "one", "--wait")
     quorate_output(lab, 1, "group", "move", "two", "--to", "node1", "--wait")
     quorate_output(lab, 1, "resource", "move-to-group", "s", "two")
     quorate_output(lab, 2, "resource", "delete", "s")
@@ -251,7 +251,7 @@ def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(l
             *(lab, 1, "resource", "create", name, "--group", "small", *A_PROGRAM, "--restart-threshold", "0"),
             *("--set", f"command_line={command}", "--set", limit),
         )
-        quorate_output(lab, 1, "resource", "online", name)
+        quorate_output(lab, 1, "resource", "start", name)
         ends = (f"after it had reached {limit}", f"cannot limit the program to {limit}")
 
         def told(name: str = name, ends: tuple[str, str] = ends) -> bool:
@@ -268,13 +268,13 @@ def test_resource_that_waits_for_its_restart_is_not_shown_as_given_up(lab: Lab) 
     quorate_output(lab, 1, "resource", "fail", "sleeper")
     until("the restart is planned", lambda: bool(shown(lab, "resource", "show", "sleeper")["restart_at"]), LIMIT_S)
     assert shown(lab, "resource", "show", "sleeper")["restarts"] == 0
-    codes = {problem["code"] for problem in shown(lab, "cluster", "status")["problems"]}
+    codes = {problem["code"] for problem in shown(lab, "status")["problems"]}
     assert ("group_waits_for_restart" in codes, "group_failed" in codes) == (True, False)
     for words in (("group", "app"), ("resource", "sleeper")):
         text = " ".join(quorate_output(lab, 1, "explain", *words).split())
         assert ("restart 1 of 3, which is due in 3" in text, "restarted 1" in text) == (True, False), text
     quorate_output(lab, 1, "resource", "set", "sleeper", "--restart-delay-ms", "0")
-    quorate_output(lab, 1, "group", "online", "app", "--wait")  # as `explain` proposes
+    quorate_output(lab, 1, "group", "start", "app", "--wait")  # as `explain` proposes
     assert not shown(lab, "resource", "show", "sleeper")["restart_at"]
 
 
@@ -312,7 +312,7 @@ def without_helper(lab: Lab) -> Lab:
         *(lab, 1, "resource", "create", "helper", "--group", "app", *A_PROGRAM),
         *("--set", f"command_line={HELPER}"),
     )
-    quorate_output(lab, 1, "resource", "offline", "helper", "--wait")
+    quorate_output(lab, 1, "resource", "stop", "helper", "--wait")
     return lab
 
 

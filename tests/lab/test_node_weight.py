@@ -19,7 +19,7 @@ LIMIT_S = 60.0
 def test_node_with_weight_0_has_no_vote_but_runs_groups(three_nodes: Lab) -> None:
     lab = three_nodes
     quorate_output(lab, 1, "node", "set", "node3", "weight=0", "--wait")
-    assert shown(lab, "cluster", "status")["store"]["voters"] == ["node1", "node2"]
+    assert shown(lab, "status")["store"]["voters"] == ["node1", "node2"]
     assert "never (weight 0)" in quorate_output(lab, 1, "node", "show", "node3")
     run_program(lab, "app", "/bin/sleep 86396.5", "--preferred", "node3")
     group = shown(lab, "group", "show", "app")
@@ -27,7 +27,7 @@ def test_node_with_weight_0_has_no_vote_but_runs_groups(three_nodes: Lab) -> Non
 
     lab.power_off(3)
     until("the group has left", lambda: shown(lab, "group", "show", "app").get("owner") in {"node1", "node2"}, LIMIT_S)
-    assert shown(lab, "cluster", "status")["store"]["majority"] == 2
+    assert shown(lab, "status")["store"]["majority"] == 2
     assert voters_up(lab) == ["node1", "node2"], "the loss cost no vote"
     lab.power_on(3, PROGRAM)
 

@@ -64,7 +64,7 @@ def good(lab: Lab, number: int, *words: str) -> Any:
 
 
 def shown(lab: Lab, number: int) -> dict[str, Any]:
-    code, out, _ = quorate(lab, number, "cluster", "status", "--json")
+    code, out, _ = quorate(lab, number, "status", "--json")
     return json.loads(out) if code == 0 else {"store": {"voters_up": []}, "heartbeat_intervals": []}
 
 

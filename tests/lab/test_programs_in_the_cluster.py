@@ -121,7 +121,7 @@ def test_redis_is_promoted_by_its_agent(three_machines: Cluster, redis_folder: P
     cli(1, "group", "create", "cache")
     words = ("--set", f"config={redis_folder}/redis.conf", "--set", "user=redis")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf:heartbeat:redis", *words)
-    cli(1, "group", "online", "cache", "--wait")
+    cli(1, "group", "start", "cache", "--wait")
     first = owner(cluster, "cache")
     if moves:
         cli(1, "group", "move", "cache", "--wait")
@@ -139,7 +139,7 @@ def test_interrupted_run_of_a_job_is_repeated_on_the_next_owner_and_both_runs_ar
     words = ["schedule=* * * * * *", "command_line=/bin/sleep 600", "user=root", "after_failure=repeat"]
     settings = [word for given in (*words, "finish_limit_ms=0") for word in ("--set", given)]
     cli(1, "resource", "create", "nightly", "--group", "jobs", "--type", "Scheduled Job", *settings)
-    cli(1, "group", "online", "jobs", "--wait")
+    cli(1, "group", "start", "jobs", "--wait")
 
     def runs() -> list[dict[str, Any]]:
         found: list[dict[str, Any]] = json.loads(cli(1, "history", "runs", "nightly", "--json"))["runs"]

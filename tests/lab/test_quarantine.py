@@ -25,7 +25,7 @@ def lab(three_nodes: Lab) -> Iterator[Lab]:
 
 
 def state(lab: Lab, name: str) -> str:
-    nodes = shown(lab, "cluster", "status").get("nodes", ())
+    nodes = shown(lab, "status").get("nodes", ())
     return next((str(node["state"]) for node in nodes if node["name"] == name), "")
 
 
@@ -37,10 +37,10 @@ def fail(lab: Lab, number: int) -> None:
 
 @pytest.mark.conformance("CF-01", "ND-19", "ND-20")
 def test_node_that_fails_too_often_is_quarantined_until_an_operator_clears_it(lab: Lab) -> None:
-    before = shown(lab, "cluster", "status")
+    before = shown(lab, "status")
     fail(lab, 3)
     until("once is forgiven", lambda: state(lab, "node3") == "up", LIMIT_S)
-    after = shown(lab, "cluster", "status")
+    after = shown(lab, "status")
     led = (before["coordinator"], before["epoch"])
     assert (after["coordinator"], after["epoch"]) == led, "it joined whom it found: nothing was formed anew"
     fail(lab, 3)
@@ -48,7 +48,7 @@ def test_node_that_fails_too_often_is_quarantined_until_an_operator_clears_it(la
     node = shown(lab, "node", "show", "node3", on=3)  # the node itself knows the reason
     assert (node["state"], node["failures"]) == ("in_quarantine", 2)
     assert node["quarantined_until"].endswith("Z")
-    problems = shown(lab, "cluster", "status")["problems"]
+    problems = shown(lab, "status")["problems"]
     (told,) = [problem for problem in problems if problem["code"] == "node_quarantined"]
     assert "failed 2 times within an hour and is in quarantine until" in told["what"]
     quorate_output(lab, 1, "node", "clear-quarantine", "node3", "--reason", "new power supply")

@@ -239,7 +239,7 @@ def commands() -> Iterator[str]:
             yield f"{create} disk-files --type 'File System' --set device={path('disk')} --set mount_point=/srv/disk"
             needs += " and [disk-files]"
         yield f"{create} {name}-service {group.service} --depends-on '{needs}'"
-        yield f"group online {name} --wait"
+        yield f"group start {name} --wait"
 
 
 def record(lab: Lab, group: Group) -> Path:
@@ -290,7 +290,7 @@ def check_recovery(machines: Machines) -> None:
         until("all nodes vote, and all groups serve their clients", is_whole, LIMIT_S)
     except AssertionError:
         scenario = Scenario(lab, print)
-        print(scenario.ask("cluster", "status"))
+        print(scenario.ask("status"))
         for group in itertools.filterfalse(is_served, GROUPS):
             print(scenario.ask("explain", "group", group.name))
         raise

@@ -25,7 +25,7 @@ def cluster(three_machines: Cluster) -> Cluster:
 
 
 def test_three_nodes_form_a_cluster_and_all_vote(cluster: Cluster) -> None:
-    status = cluster.read_json("node3", "cluster", "status")
+    status = cluster.read_json("node3", "status")
     assert cluster.states("node2") == {"node1": "up", "node2": "up", "node3": "up"}
     assert status["coordinator"] == "node1"
     store = status["store"]
@@ -50,7 +50,7 @@ def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> 
     """
     entries, timings = failover_phases.read(cluster.lab.folder, began_s), cluster.timings
     decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP)
-    bound_s = cluster.scenario.ask("cluster", "status")["takeover_bound_s"]
+    bound_s = cluster.scenario.ask("status")["takeover_bound_s"]
     assert bound_s == pytest.approx(timings.takeover_bound_s, abs=0.001)
     assert began_s + timings.declaration_wait_s < decided_s < is_off_s + timings.takeover_bound_s + timings.lease_s
 
@@ -147,7 +147,7 @@ def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
     """The most dangerous case of `bench/process_failures.py`: nobody acknowledges the owner, a voter may be missing."""
     how, *roles = fault
     with under_watch(cluster):
-        coordinator = str(cluster.read_json(PREFERRED_NODE, "cluster", "status")["coordinator"])
+        coordinator = str(cluster.read_json(PREFERRED_NODE, "status")["coordinator"])
         if coordinator == PREFERRED_NODE:
             cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", "node3", "--wait")
         owner = cluster.scenario.owner().name
@@ -199,7 +199,7 @@ def test_isolated_owner_stops_its_group_before_another_node_starts_it(cluster: C
 def test_owner_that_only_clients_can_reach_stops_its_group_before_failover(cluster: Cluster) -> None:
     """The owner is the coordinator. Clients reach all nodes, and would see two owners."""
     with under_watch(cluster):
-        owner = str(cluster.read_json(PREFERRED_NODE, "cluster", "status")["coordinator"])
+        owner = str(cluster.read_json(PREFERRED_NODE, "status")["coordinator"])
         if owner != PREFERRED_NODE:
             cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", owner, "--wait")
         cluster.until_answering(owner)

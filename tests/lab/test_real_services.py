@@ -74,7 +74,7 @@ def cluster(lab: Lab, words: str, on: int = 1) -> str:
 
 
 def problems(lab: Lab) -> dict[str, str]:
-    return {one["code"]: one["what"] for one in shown(lab, "cluster", "status")["problems"]}
+    return {one["code"]: one["what"] for one in shown(lab, "status")["problems"]}
 
 
 def until_whole(lab: Lab) -> None:
@@ -93,13 +93,13 @@ def group(lab: Lab, *resources: str) -> Iterator[None]:
     try:
         for words in resources:
             cluster(lab, f"resource create {words} --group g")
-        cluster(lab, "group online g --wait")
+        cluster(lab, "group start g --wait")
         yield
     finally:
         lab.heal()
         if not lab.backend.is_on(lab.machine(3)):
             lab.power_on(3)
-        cluster(lab, "group offline g --wait")
+        cluster(lab, "group stop g --wait")
         cluster(lab, "group delete g --force")
 
 
@@ -171,7 +171,7 @@ def test_unit_that_does_not_stop_keeps_no_other_unit_from_being_controlled(lab: 
     try:
         for words in ("group create s --preferred node3", "resource create slow --type systemd:slow --group s"):
             cluster(lab, words)
-        cluster(lab, "group online s")
+        cluster(lab, "group start s")
         until("node1 stops the unit", lambda: shell(lab, 1, "systemctl is-active slow") == "deactivating", LIMIT_S)
         with group(lab, "other --type systemd:other"):
             check_only_on(lab, 3, "systemctl is-active other")
@@ -179,7 +179,7 @@ def test_unit_that_does_not_stop_keeps_no_other_unit_from_being_controlled(lab: 
     finally:
         shell(lab, 1, "rm /run/hold")
     until("the group starts after the stop", lambda: where(lab, "systemctl is-active slow") == [3], LIMIT_S)
-    cluster(lab, "group offline s --wait")
+    cluster(lab, "group stop s --wait")
     cluster(lab, "group delete s --force")
 
 

@@ -44,7 +44,7 @@ def scenario(three_machines: Cluster) -> Iterator[Scenario]:
         address = ("--type", "IP Address", "--set", f"address={own}", "--set", "prefix_length=24")
         scenario.cli(1, "resource", "create", f"{group}-address", "--group", group, *address)
     scenario.cli(1, "resource", "create", "postgres", "--group", "db", "--type", "postgresql", *OPTIONS)
-    scenario.cli(1, "group", "online", "db", "--wait")
+    scenario.cli(1, "group", "start", "db", "--wait")
     yield scenario
     if SHARED.kind == "three_machines":  # the long tests have labs of their own, so the shared cluster is gone then
         for group in ("readers", "db"):
@@ -63,7 +63,7 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
         checks = let_fail(trial, clients, 2, print)
         trial.wait_for_replicas()
-        scenario.cli(1, "group", "online", "readers", "--wait")
+        scenario.cli(1, "group", "start", "readers", "--wait")
         words = ("sh", "-c", f'ADDRESS={READERS}; {PSQL} "SELECT pg_is_in_recovery(), count(*) > 0 FROM written"')
         read = backends.run(scenario.lab.backend, scenario.lab.machine("client"), words, limit_s=20, capture=True)
     assert read.stdout == "t|t\n", read.stderr
@@ -142,13 +142,13 @@ def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenari
     trial = ReplicaTrial(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     former = primary_of(scenario)
-    scenario.cli(1, "group", "offline", "db", "--wait")
+    scenario.cli(1, "group", "stop", "db", "--wait")
     shell_on(scenario, former, f"cp -a {DISK}/data {DISK}/old")
-    scenario.cli(1, "group", "online", "db", "--wait")
+    scenario.cli(1, "group", "start", "db", "--wait")
     assert answer_of(scenario, former, "CREATE TABLE later AS SELECT 'arrived'") == ""
-    scenario.cli(1, "group", "offline", "db", "--wait")
+    scenario.cli(1, "group", "stop", "db", "--wait")
     shell_on(scenario, former, f"mv {DISK}/data {DISK}/new && mv {DISK}/old {DISK}/data")
-    scenario.cli(1, "group", "online", "db")
+    scenario.cli(1, "group", "start", "db")
     scenario.until("the database is online", lambda: primary_of(scenario) is not None, 50.0)
     assert answer_of(scenario, primary_of(scenario), "TABLE later") == "arrived\n"
     trial.wait_for_replicas()
@@ -225,7 +225,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         create = ("resource", "create", "postgres", "--group", "db", "--type", "postgresql", *OPTIONS)
         shell("node1", f"mkdir -p {DISK} && mount -t tmpfs -o size=128m,mode=755 disk {DISK}")
         scenario.cli(1, *create)
-        scenario.cli(1, "group", "online", "db", "--wait")
+        scenario.cli(1, "group", "start", "db", "--wait")
         trial = ReplicaTrial(scenario, "db", random.Random(1))
         with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
             trial.wait_for_replicas()
@@ -237,23 +237,23 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             trial.wait_for_replicas()
 
             former = owner()
-            scenario.cli(1, "group", "offline", "db", "--wait")
+            scenario.cli(1, "group", "stop", "db", "--wait")
             shell(former, f"rm -r {DISK}/data")
-            scenario.cli(1, "group", "online", "db")
+            scenario.cli(1, "group", "start", "db")
             scenario.until("the group leaves the node without data", lambda: owner() not in {"", former}, 60)
             assert clients.can_write()
             check_nothing_lost(clients.lost())
             trial.wait_for_replicas()
 
         # No node has the data any more. The proposed commands help.
-        scenario.cli(1, "group", "offline", "db", "--wait")
+        scenario.cli(1, "group", "stop", "db", "--wait")
         for node in ("node1", "node2", "node3"):
             shell(node, f"rm -r {DISK}/data")
             scenario.lab.kill(node, ["host"])  # a standby would not notice it at once
-        scenario.cli(1, "group", "online", "db")
+        scenario.cli(1, "group", "start", "db")
         proposed = "quorate resource delete 'postgres'"
         scenario.until("a way is proposed", lambda: proposed in str(scenario.ask("explain", "group", "db")), 60)
-        scenario.cli(1, "group", "offline", "db", "--wait")
+        scenario.cli(1, "group", "stop", "db", "--wait")
         scenario.cli(1, "resource", "delete", "postgres")
         scenario.cli(1, *create)
-        scenario.cli(1, "group", "online", "db", "--wait")
+        scenario.cli(1, "group", "start", "db", "--wait")

@@ -38,7 +38,7 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     cli(1, "group", "create", "cache", "--preferred", "node1")
     words = ("--acceptable-loss", "any", "--set", f"config={REDIS_FOLDER}/redis.conf")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf-replicated:heartbeat:redis", *words)
-    cli(1, "group", "online", "cache")
+    cli(1, "group", "start", "cache")
     wait_for(cluster, "primary", "complete", "complete")
     assert on(cluster, 1, "redis-cli", "set", "a", "1") == "OK"
     cli(1, "group", "move", "cache", "--to", "node3", "--wait")

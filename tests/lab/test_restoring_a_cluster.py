@@ -71,7 +71,7 @@ def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: La
         assert entries(after) == entries(before)
     assert node_states(lab) == UP
     assert "no change needed" in quorate_output(lab, 1, "cluster", "restore", str(before), "--force")
-    quorate_output(lab, 1, "group", "online", "app", "--wait")
+    quorate_output(lab, 1, "group", "start", "app", "--wait")
 
 
 @pytest.mark.soak
@@ -102,7 +102,7 @@ def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab:
     until("a backup is made", lambda: bool(list(tmp_path.glob("quorate-scheduled-*.tar"))), LIMIT_S)
     (made,) = tmp_path.glob("quorate-scheduled-*.tar")
     assert "complete and undamaged" in quorate_output(lab, 1, "cluster", "backup", "--check", str(made))
-    until("status names it", lambda: str(made) in quorate_output(lab, 3, "cluster", "status"), LIMIT_S)
+    until("status names it", lambda: str(made) in quorate_output(lab, 3, "status"), LIMIT_S)
     quorate_output(lab, 1, "cluster", "set", "backup_interval_min=0")
     quorate_output(lab, 1, "group", "create", "kept", "--reason", "for the copy")
     change = json.loads(quorate_output(lab, 2, "history", "list", "--limit", "1", "--json"))["changes"][0]["id"]
@@ -128,7 +128,7 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
         *(lab, 1, "resource", "create", "mover", "--group", "moving", *A_PROGRAM),
         *("--set", f"command_line=/bin/sh -c 'cp {state} {found}; echo x >> {tmp_path}/starts; exec sleep 86395.5'"),
     )
-    quorate_output(lab, 1, "group", "online", "moving", "--wait")
+    quorate_output(lab, 1, "group", "start", "moving", "--wait")
     until("the program has started", found.exists, LIMIT_S)
     quorate_output(lab, 2, "resource", "checkpoint", "add", "mover", str(state), "--secret")
     until("it is saved", lambda: saved_at(lab) != "", LIMIT_S)
@@ -136,13 +136,13 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
     state.write_text("two")
     until("what is new is saved", lambda: saved_at(lab) != first, LIMIT_S)
     assert (tmp_path / "starts").read_text() == "x\n", "the resource was not told, and went on"
-    quorate_output(lab, 1, "group", "offline", "moving", "--wait")
+    quorate_output(lab, 1, "group", "stop", "moving", "--wait")
     state.write_text("three, while it was offline")
     quorate_output(lab, 1, "group", "move", "moving", "--to", "node2", "--wait")
-    quorate_output(lab, 1, "group", "online", "moving", "--wait")
+    quorate_output(lab, 1, "group", "start", "moving", "--wait")
     until("it has started anew", lambda: (tmp_path / "starts").read_text() == "x\nx\n", LIMIT_S)
     assert found.read_text() == "two"
-    quorate_output(lab, 1, "group", "offline", "moving", "--wait")
+    quorate_output(lab, 1, "group", "stop", "moving", "--wait")
     quorate_output(lab, 1, "group", "delete", "moving", "--force")
 
 
@@ -154,13 +154,13 @@ def test_damaged_database_member_is_reported_not_counted_and_can_be_rebuilt(lab:
     os.truncate(database, 8192)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)
-    until("it is named", lambda: "store_member_fails" in quorate_output(lab, 1, "cluster", "status", "--json"), LIMIT_S)
+    until("it is named", lambda: "store_member_fails" in quorate_output(lab, 1, "status", "--json"), LIMIT_S)
     assert voters_up(lab) == ["node1", "node2"]
     assert node_states(lab) == UP, "the node itself is in the cluster"
     quorate_output(lab, 2, "group", "create", "meanwhile")
     quorate_output(lab, 2, "node", "rebuild-member", "node3", "--wait")
     assert voters_up(lab) == ["node1", "node2", "node3"]
-    assert "store_member_fails" not in quorate_output(lab, 3, "cluster", "status", "--json")
+    assert "store_member_fails" not in quorate_output(lab, 3, "status", "--json")
     assert "meanwhile" in groups(lab, 3)
     kept = [folder / "member/snap/db" for folder in database.parents[3].glob("node-3.retired-*")]
     assert 8192 in [data.stat().st_size for data in kept], "the damaged data are kept for study"

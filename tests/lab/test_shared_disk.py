@@ -58,13 +58,13 @@ def disk() -> Iterator[SharedDisks]:
         program = f"command_line={sys.executable} {SHARED_POINT}/writer.py"
         words = ("--type", "Generic Application", "--set", program, "--set", "user=root", "--depends-on", "[data]")
         quorate_output(lab, 1, "resource", "create", "writer", "--group", "files", *words)
-        quorate_output(lab, 1, "group", "online", "files", "--wait")
+        quorate_output(lab, 1, "group", "start", "files", "--wait")
         run(made, 1, "mkdir", "--mode=777", SHARE)
         share = ("--type", "NFS Share", "--set", f"folder={SHARE}", "--set", "clients=10.77.9.0/24")
         quorate_output(lab, 1, "resource", "create", "share", "--group", "files", *share, "--depends-on", "[data]")
         address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
         quorate_output(lab, 1, "resource", "create", "address", "--group", "files", *address, "--depends-on", "[share]")
-        quorate_output(lab, 1, "group", "online", "files", "--wait")
+        quorate_output(lab, 1, "group", "start", "files", "--wait")
         yield made
     in_use = ("losetup", "--list", "--noheadings", "--output", "BACK-FILE")
     until("no device is left", lambda: str(lab.folder) not in subprocess.check_output(in_use, text=True), LIMIT_S)

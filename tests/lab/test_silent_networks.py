@@ -145,7 +145,7 @@ def test_profile_changes_and_the_database_members_follow_while_clients_are_serve
     with with_setting(cluster, "profile", "wide", cluster.lab.plan.profile):
         began_s = boot_time_s()
         until("all members have the new timings", lambda: elections_ms(cluster) == {1000}, 90.0)
-        until("the heartbeats follow", lambda: cluster.read_json("node1", "cluster", "status")["heartbeat_ms"] == 500)
+        until("the heartbeats follow", lambda: cluster.read_json("node1", "status")["heartbeat_ms"] == 500)
         cluster.assert_no_interruption(began_s)
     assert elections_ms(cluster) == {round(1000 * cluster.timings.store_election_s)}
 
@@ -161,7 +161,7 @@ def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_
             prepare(lab, machine, BY_TYPE[name].preparation)
         scenario.cli(1, "group", "create", "g", "--preferred", "node1")
         scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
-        scenario.cli(1, "group", "online", "g", "--wait")
+        scenario.cli(1, "group", "start", "g", "--wait")
         kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
         with frozen_by_a_silence(lab, kept, 8.0):
             pass

@@ -49,7 +49,7 @@ def test_node_ends_after_its_shutdown_limit_if_a_resource_does_not_stop(lab: Lab
     quorate_output(lab, 1, "group", "create", "app", "--preferred", "node2,node1")
     words = ("--group", "app", "--type", "misbehaving_types:WillNotEnd", "--set", f"obstacle={obstacle}")
     quorate_output(lab, 1, "resource", "create", "part", *words)
-    quorate_output(lab, 1, "group", "online", "app", "--wait")
+    quorate_output(lab, 1, "group", "start", "app", "--wait")
     assert shown(lab, "group", "show", "app")["owner"] == "node2"
     obstacle.touch()
     quorate_output(lab, 1, "node", "stop", "node2")

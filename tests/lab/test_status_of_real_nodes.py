@@ -1,4 +1,4 @@
-"""For each problem in `cluster status`: create it on real nodes, and do what its remedy says. Then the problem is gone.
+"""For each problem in `status`: create it on real nodes, and do what its remedy says. Then the problem is gone.
 
 `following_remedies.solve` takes the commands out of the messages. So a command that is refused or does not help fails
 a test.
@@ -67,7 +67,7 @@ def make_group(cluster: Cluster, *words: str, command: str = "", online: bool = 
     kind = ("--type", "Generic Application", "--set", "user=root", "--set", f"command_line={line}")
     quick = ("--restart-delay-ms", "0")
     cluster.scenario.cli(1, "resource", "create", "part", "--group", "app", *(words or (*kind, *quick)))
-    cluster.scenario.cli(1, "group", "online", "app", *(["--wait"] if online else []))
+    cluster.scenario.cli(1, "group", "start", "app", *(["--wait"] if online else []))
 
 
 def make_failing(cluster: Cluster) -> None:
@@ -265,8 +265,8 @@ def test_too_large_checkpoint_travels_after_the_limit_was_raised_as_proposed(clu
     until("it is saved", lambda: "node3" in cluster.scenario.cli(1, "resource", "checkpoint", "list", "part"), LIMIT_S)
     cluster.execute("node3", "sh", "-c", "echo new >/run/site/state && head -c 2000000 /dev/zero >/run/site/large")
     until("it is not saved", lambda: problem(cluster, "checkpoint_not_saved", "node1") is not None, LIMIT_S)
-    cluster.scenario.cli(1, "resource", "offline", "part", "--wait")
-    cluster.scenario.cli(1, "resource", "online", "part", "--wait")
+    cluster.scenario.cli(1, "resource", "stop", "part", "--wait")
+    cluster.scenario.cli(1, "resource", "start", "part", "--wait")
     solve(cluster, "checkpoint_not_saved", way=1)
     cluster.scenario.cli(1, "group", "move", "app", "--to", "node1", "--wait")
     assert cluster.execute("node1", "sh", "-c", "cat /run/site/state; wc -c </run/site/large") == "new\n2000000\n"

@@ -15,7 +15,7 @@ LIMIT_S = 90.0
 
 
 def problems(lab: Lab) -> set[str]:
-    return {problem["code"] for problem in shown(lab, "cluster", "status").get("problems", ())}
+    return {problem["code"] for problem in shown(lab, "status").get("problems", ())}
 
 
 @pytest.mark.soak

@@ -76,7 +76,7 @@ def test_every_user_of_a_lab_machine_can_use_the_paths_of_the_package(lab: Lab) 
 
 @pytest.mark.soak
 def test_support_archive_has_what_the_sentinels_wrote_into_the_journal(lab: Lab) -> None:
-    quorate_output(lab, 1, "support-bundle", "--hours", "1", "--to", "/tmp/found.tar.gz")
+    quorate_output(lab, 1, "support-bundle", "--since", "1h", "--to", "/tmp/found.tar.gz")
     for number in (1, 2):
         journal = output(lab, "tar", "-xzOf", "/tmp/found.tar.gz", f"found/node{number}/logs/journal.log")
         assert "Z Started quorate.service" in journal
@@ -92,7 +92,7 @@ def test_unit_that_runs_on_all_machines_runs_only_on_the_owner_after_its_group_i
     assert active(lab) == [True, True]
     quorate_output(lab, 1, "group", "create", "clock", "--preferred", "node2")
     quorate_output(lab, 1, "resource", "create", "clock", "--group", "clock", "--type", "systemd:clock")
-    quorate_output(lab, 1, "group", "online", "clock", "--wait")
+    quorate_output(lab, 1, "group", "start", "clock", "--wait")
     assert runs_only_on_the_owner(lab)
     output(lab, "systemctl", "start", "clock", on=3 - owner(lab))
     assert runs_only_on_the_owner(lab), "only the cluster can start the unit"
@@ -163,7 +163,7 @@ def test_unit_ends_if_all_processes_of_quorate_are_killed_at_once(lab: Lab) -> N
 
 
 def test_unit_can_be_started_by_everybody_after_its_resource_was_deleted(lab: Lab) -> None:
-    quorate_output(lab, 1, "group", "offline", "clock", "--wait")
+    quorate_output(lab, 1, "group", "stop", "clock", "--wait")
     assert active(lab) == [False, False]
     quorate_output(lab, 1, "group", "delete", "clock", "--force")
     until("nothing limits the unit", lambda: "quorate" not in output(lab, "systemctl", "cat", "clock"), LIMIT_S)
@@ -175,7 +175,7 @@ def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(l
     output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
     former = incarnations_up(lab)
     lab.power_off(1)
-    until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "cluster", "status", on=2)), LIMIT_S)
+    until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "status", on=2)), LIMIT_S)
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"
     assert not Path("/etc/kept").exists()

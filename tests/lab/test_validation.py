@@ -41,7 +41,7 @@ def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
     recipe, (node, new) = lab.recipe(lambda _: None, PROGRAM), lab.plan.node_machines
     recipe.create(node)
     recipe.run(node)
-    recipe.run_with_retries(node, "cluster", "status")
+    recipe.run_with_retries(node, "status")
     block(lab, 1, "10.77.2.2")
     words = lab.backend.command(
         node, (*PROGRAM, "validate", "--join", "--wait-for", "1", "--storage", str(shared), "--json")

@@ -79,7 +79,7 @@ def lab() -> Iterator[Lab]:
         owners = ("--possible-owner", "node1", "--possible-owner", "node2")
         options = ("--group", "guests", "--type", "Virtual Machine", *owners)
         quorate_output(made, 1, "resource", "create", "guest", *options, *words)
-        quorate_output(made, 1, "group", "online", "guests", "--wait")
+        quorate_output(made, 1, "group", "start", "guests", "--wait")
         yield made
 
 

@@ -30,7 +30,7 @@ def told(dog: Path) -> dict[str, object]:
 
 
 def without_means(lab: Lab) -> str:
-    problems = shown(lab, "cluster", "status").get("problems", ())
+    problems = shown(lab, "status").get("problems", ())
     return " ".join(problem["what"] for problem in problems if problem["code"] == "watchdog_missing")
 
 

@@ -35,7 +35,7 @@ def lab(packages: dict[str, Path]) -> Iterator[Lab]:
         install(made, 1, packages[FORMER])
         made.recipe(lambda _: None).bring_up()
         execute(made, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
-        execute(made, 1, "quorate group online app --wait")
+        execute(made, 1, "quorate group start app --wait")
         yield made
 
 
@@ -102,9 +102,9 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     until("only the host of the group is old", lambda: sorted(processes(lab).values()).count(FORMER) == 1, LIMIT_S)
     assert execute(lab, 1, SLEEPER) == program, "the program runs on"
     assert "to use" not in status(lab)
-    upgrade = "quorate cluster upgrade --limit-s 0 --command 'echo {node} {address}' 2>&1"
+    upgrade = "quorate cluster upgrade --timeout 0 --command 'echo {node} {address}' 2>&1"
     assert "no other node can take app" in execute(lab, 1, upgrade, status=2), "the only node is not redundant"
-    assert "node1 10.77." in execute(lab, 1, f"{upgrade} --accept-outage --limit-s 60")
+    assert "node1 10.77." in execute(lab, 1, f"{upgrade} --accept-outage --timeout 60")
     assert set(processes(lab).values()) == {NEWER}
     until("the group is online again", lambda: "online" in execute(lab, 1, "quorate group show app"), LIMIT_S)
     assert "to use" not in status(lab)
@@ -113,13 +113,13 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
 
 
 def status(lab: Lab) -> str:
-    return execute(lab, 1, "quorate cluster status")
+    return execute(lab, 1, "quorate status")
 
 
 def test_package_of_a_node_is_not_removed_until_the_node_has_left_its_cluster(lab: Lab) -> None:
     assert "quorate node evict" in execute(lab, 1, "dpkg --purge quorate", status=1)
     assert len(processes(lab)) > 2
-    execute(lab, 1, "quorate cluster destroy --force --wait")
+    execute(lab, 1, "quorate cluster destroy --yes --wait")
     kept = "/var/lib/quorate.retired-node-1"
     assert f"kept {kept}" in execute(lab, 1, "dpkg --purge quorate")
     assert execute(lab, 1, "ls -d /usr/lib/quorate /etc/quorate /var/l*/quorate* 2>/dev/null; true").split() == [kept]

@@ -34,7 +34,7 @@ def follow(lab: Lab, number: int, block: str, typed: str = "") -> str:
 
 
 def status(lab: Lab, number: int) -> str:
-    return execute(lab, number, "quorate cluster status || true")
+    return execute(lab, number, "quorate status || true")
 
 
 def owner(lab: Lab, number: int) -> int:

@@ -53,7 +53,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
             install(lab, number, former)
         lab.recipe(lambda _: None).bring_up()
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
-        execute(lab, 1, "quorate group online app --wait")
+        execute(lab, 1, "quorate group start app --wait")
         for number in (3, 2, 1):
             install(lab, number, newer)
             execute(lab, number % 3 + 1, f"quorate node restart node{number} --wait")
@@ -63,4 +63,4 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
         for number in (1, 2, 3):
             execute(lab, 1, f"quorate node upgrade node{number} --wait")
         move_to_each(lab, 2)
-        assert "error" not in execute(lab, 1, "quorate cluster status")
+        assert "error" not in execute(lab, 1, "quorate status")

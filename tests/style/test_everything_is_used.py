@@ -20,7 +20,7 @@ TEST_EQUIPMENT: Final = ("sdk/testing.py",)
 FOR_OTHERS: Final = ("sdk/application.py", "client/cluster.py", "client/async_cluster.py", "client/__init__.py")
 """Made for programs that others write."""
 CALLED_BY_OTHERS: Final = {
-    *("list_commands", "get_command", "format_commands"),  # click
+    *("list_commands", "get_command", "format_commands", "shell_complete"),  # click
     *("connection_lost", "data_received", "datagram_received"),  # asyncio
     "emit",  # logging
     *("readable", "readinto", "writable"),  # io

@@ -43,7 +43,7 @@ PASSWORD = "correct horse battery"
 PAGES = (
     "/", "/groups", "/groups/web", "/resources/site", "/nodes", "/nodes/node1", "/networks", "/quorum", "/incidents",
     "/incidents/7", "/changes", "/settings", "/find?q=we", "/more", "/make/service", "/make/service?step=2",
-    "/make/node", "/make/quorum", "/groups/web/move", "/groups/web/add?type=ip_address", "/several/offline?group=web",
+    "/make/node", "/make/quorum", "/groups/web/move", "/groups/web/add?type=ip_address", "/several/stop?group=web",
     "/settings/group/web/priority", "/settings/group/web/several", "/availability", "/alerts", "/alerts/add",
     "/alerts/ops/change", "/drills", "/drills/begin/drain", "/drills/begin/crash",
 )  # fmt: skip

@@ -91,16 +91,16 @@ async def test_maintenance_begins_when_a_reason_is_given(browser: Browser) -> No
 async def test_act_is_not_carried_out_if_the_cluster_has_changed_or_another_site_asks(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    form = await browser.form("/groups/web/offline")
+    form = await browser.form("/groups/web/stop")
     foreign = await browser.http.post(
-        "/groups/web/offline", data={**form, "do": "it"}, headers={"sec-fetch-site": "cross-site"}
+        "/groups/web/stop", data={**form, "do": "it"}, headers={"sec-fetch-site": "cross-site"}
     )
     assert foreign.status_code == 403
-    without = await browser.http.post("/groups/web/offline", data={**form, "own_text": "x", "do": "it"}, headers=OWN)
+    without = await browser.http.post("/groups/web/stop", data={**form, "own_text": "x", "do": "it"}, headers=OWN)
     assert without.status_code == 403
     await make_resource(browser.world, "second")
     await browser.world.report_desired_states("web")
-    late = await browser.http.post("/groups/web/offline", data={**form, "do": "it"}, headers=OWN)
+    late = await browser.http.post("/groups/web/stop", data={**form, "do": "it"}, headers=OWN)
     assert "The cluster has changed meanwhile. Nothing was done." in late.text
     assert browser.world.view.intent(browser.world.group_id("web")).persistent_state
 
@@ -302,17 +302,17 @@ async def test_act_on_several_groups_is_one_change(browser: Browser) -> None:
     await browser.world.assign("second", 2)
     await run(browser.world, lambda view, context: group_online(view, "second", context))
     await browser.world.report_desired_states("second")
-    path = "/several/offline?group=web&group=second"
-    assert "Take 2 groups offline</button>" in (await browser.http.get(path)).text
+    path = "/several/stop?group=web&group=second"
+    assert "Stop 2 groups</button>" in (await browser.http.get(path)).text
     form = await browser.form(path)
-    done = await browser.http.post("/several/offline", data={**form, "do": "it"}, headers=OWN)
+    done = await browser.http.post("/several/stop", data={**form, "do": "it"}, headers=OWN)
     assert done.status_code == 303, done.text.partition("<dialog")[2]
     view = browser.world.view
     assert not any(view.intent(group).persistent_state for group in view.groups)
     overview = (await browser.http.get("/")).text
     assert {"web", "second"} == set(re.findall(r"(\w+) was taken offline by ann, \d", overview))
-    assert "/several/online?group=" in overview, "the change can be taken back"
-    assert (await browser.http.get("/several/offline")).headers["location"] == "/groups"
+    assert "/several/start?group=" in overview, "the change can be taken back"
+    assert (await browser.http.get("/several/stop")).headers["location"] == "/groups"
 
 
 async def test_groups_that_were_moved_together_are_moved_back_together(browser: Browser) -> None:
@@ -419,9 +419,9 @@ async def test_past_change_is_taken_back(browser: Browser) -> None:
 async def test_typed_text_survives_the_end_of_the_session(browser: Browser) -> None:
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
-    given = {**await browser.form("/groups/web/offline"), "reason": "a long story", "do": "it"}
+    given = {**await browser.form("/groups/web/stop"), "reason": "a long story", "do": "it"}
     await browser.person("ann", "operator")  # a new password ends the session
-    signed_out = await browser.http.post("/groups/web/offline", data=given, headers=OWN)
+    signed_out = await browser.http.post("/groups/web/stop", data=given, headers=OWN)
     assert "You were signed out." in signed_out.text
     hidden = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', signed_out.text))
     wrong = await browser.http.post("/sign-in", data={**hidden, "name": "ann", "password": "wrong"}, headers=OWN)
@@ -431,7 +431,7 @@ async def test_typed_text_survives_the_end_of_the_session(browser: Browser) -> N
     assert cookie is not None
     browser.http.headers["cookie"] = f"{COOKIE}={cookie[1]}"
     kept = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', right.text))
-    back = await browser.http.post("/groups/web/offline", data=kept, headers=OWN)
+    back = await browser.http.post("/groups/web/stop", data=kept, headers=OWN)
     assert ">a long story</textarea>" in back.text
     assert browser.world.view.intent(browser.world.group_id("web")).persistent_state, "nothing is done by itself"
 
@@ -439,15 +439,15 @@ async def test_typed_text_survives_the_end_of_the_session(browser: Browser) -> N
 async def test_typed_text_survives_a_sign_in_in_another_window(browser: Browser) -> None:
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
-    given = {**await browser.form("/groups/web/offline"), "reason": "a long story", "do": "it"}
+    given = {**await browser.form("/groups/web/stop"), "reason": "a long story", "do": "it"}
     await browser.person("ann", "operator")  # a new password ends the session
-    signed_out = await browser.http.post("/groups/web/offline", data=given, headers=OWN)
+    signed_out = await browser.http.post("/groups/web/stop", data=given, headers=OWN)
     hidden = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', signed_out.text))
     await browser.sign_in("ann")
-    for path, form in (("/sign-in", {**hidden, "elsewhere": "yes"}), ("/groups/web/offline", given)):
+    for path, form in (("/sign-in", {**hidden, "elsewhere": "yes"}), ("/groups/web/stop", given)):
         kept = await browser.http.post(path, data=form, headers=OWN)
         assert 'name="reason" value="a long story"' in kept.text, path
-        assert 'action="/groups/web/offline"' in kept.text
+        assert 'action="/groups/web/stop"' in kept.text
         forged = await browser.http.post(path, data=form, headers={"sec-fetch-site": "cross-site"})
         assert "a long story" not in forged.text
     assert browser.world.view.intent(browser.world.group_id("web")).persistent_state, "nothing is done by itself"

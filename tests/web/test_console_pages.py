@@ -125,7 +125,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     )
     assert 'href="/groups/web/accept-loss"' in (await browser.http.get("/groups/web")).text
     dialog = (await browser.http.get("/groups/web/accept-loss")).text
-    assert "quorate group online web --accept-loss --wait" in dialog
+    assert "quorate group start web --accept-loss --wait" in dialog
     assert "Group web does not wait for missing replicas" in dialog, "node2 has every acknowledged change"
 
 
@@ -213,7 +213,7 @@ async def test_search_finds_objects_and_opens_the_dialog_of_an_act(browser: Brow
     assert 'href="/resources/site"' in (await browser.http.get("/find?q=SI")).text
     for text, path in {
         "move web": "/groups/web/move",
-        "stop web": "/groups/web/offline",
+        "stop web": "/groups/web/stop",
         "web": "/groups/web",
         "Drills": "/drills",
     }.items():

@@ -129,7 +129,7 @@ class Route(LocalValue, dict=True):
 
 
 OPEN_PREVIEWS: Final = frozenset({
-    "/v1/groups/{name}/online", "/v1/groups/{name}/offline", "/v1/groups/{name}/move",
+    "/v1/groups/{name}/start", "/v1/groups/{name}/stop", "/v1/groups/{name}/move",
     "/v1/nodes/{name}/drain", "/v1/nodes/{name}/resume", "/v1/nodes/{name}/stop", "/v1/nodes/{name}/restart",
     "/v1/changes",  # each of its changes needs the role of its own preview
 })  # fmt: skip
@@ -283,10 +283,10 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("POST", "/v1/groups/{name}/destroy", group_handlers.destroy_group, "ignore_locked"),
     _read_route("/v1/groups/{name}/explanation", answer_of(explain.explain_group_view)),
     _operator_route(
-        "/v1/groups/{name}/online", group_handlers.group_online, "ignore_locked", "now", "to", "accept_loss"
+        "/v1/groups/{name}/start", group_handlers.group_online, "ignore_locked", "now", "to", "accept_loss"
     ),
     _operator_route(
-        "/v1/groups/{name}/offline",
+        "/v1/groups/{name}/stop",
         change_by(group.group_offline, lambda _, done: wait.group_offline(done.id)),
         "ignore_locked",
     ),
@@ -342,12 +342,12 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("POST", "/v1/resources/{name}/checkpoints", change_by(checkpoints.add_checkpoint)),
     _administrator_route("DELETE", "/v1/resources/{name}/checkpoints", cluster_handlers.remove_checkpoint, "path"),
     _operator_route(
-        "/v1/resources/{name}/online",
+        "/v1/resources/{name}/start",
         change_by(resource.resource_online, lambda _, done: wait.resource_online(done.id), steady=True),
         "ignore_locked",
     ),
     _operator_route(
-        "/v1/resources/{name}/offline",
+        "/v1/resources/{name}/stop",
         change_by(resource.resource_offline, lambda _, done: wait.resource_offline(done.id)),
         "ignore_locked",
     ),

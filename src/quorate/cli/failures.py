@@ -10,6 +10,7 @@ from collections.abc import Sequence
 import click
 
 from quorate.cli.exit_statuses import Exit
+from quorate.cli.suggestions import suggestion
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
 
@@ -61,7 +62,8 @@ def _usage_problem(wrong: click.UsageError) -> Problem:
             return error("option_unknown", similar=similar_name(name, known), command=command, option=name)
         case click.NoSuchCommand(command_name=name):
             known = present.list_commands(context) if isinstance(present, click.Group) else []
-            return error("command_unknown", similar=similar_name(name, known), command=command, name=quoted(name))
+            meant = suggestion(command.partition(" ")[2], name, known)
+            return error("command_unknown", similar=meant, command=command, name=quoted(name))
         case click.BadOptionUsage(option_name=name):
             return error("option_form", option=name, problem=_clause(wrong.message).removeprefix(f"option {name!r} "))
         case click.MissingParameter(param=click.Option() as option):

@@ -13,61 +13,60 @@ from typing import Any
 
 import click
 
+from quorate.cli.completion import complete_names
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.session import Session
 from quorate.cli.terminal import replace_unprintable_characters, say
 from quorate.runtime.overriding import override
 
-NOUNS = {
-    "validate": ("validate:validate", "Check machines and their networks, before or after they are a cluster."),
-    "top": ("top:top", "Show the cluster live in this terminal, and change it."),
-    "cluster": ("cluster:cluster", "Create, show, change, back up, stop and destroy the cluster."),
-    "node": ("node:node", "Add, run, pause, drain, stop, restart and evict nodes."),
-    "group": ("group:group", "Create, start, stop and move groups of resources."),
-    "resource": ("resource:resource", "Create, start, stop and change resources, such as addresses."),
-    "alert": ("alert:alert", "Choose who is told about problems, and how."),
-    "fence": ("fence:fence", "Set up and test the devices that switch silent nodes off."),
-    "quorum": ("quorum:quorum", "Show which nodes vote, and change the quorum model."),
-    "witness": ("witness:witness", "Make this machine a witness host, which gives a cluster one vote."),
-    "network": ("network:network", "Show and change the networks of the cluster."),
-    "interface": ("network:interface", "Show and describe the network interfaces of the nodes."),
-    "group-set": ("group_set:group_set", "Create sets of groups that other groups wait for."),
-    "fault-domain": ("fault_domain:fault_domain", "Describe the sites, racks and chassis of the nodes."),
-    "properties": ("properties:properties", "Show properties of the cluster, nodes, groups and other objects."),
-    "set": ("properties:set_several", "Change properties of several objects together."),
-    "export": ("configuration:export", "Write the configuration of the cluster as a file that you can edit."),
-    "apply": ("configuration:apply", "Make the cluster as a configuration file says."),
-    "diff": ("configuration:diff", "Show the differences between the cluster and a configuration file."),
-    "import": ("importing:import_", "Make a configuration file from the files of Pacemaker or keepalived."),
-    "user": ("access:user", "Issue, list and revoke certificates for people."),
-    "type": ("resource_type:resource_type", "List resource types and their properties, and check your own types."),
-    "console": ("access:console", "Show the addresses of the web console, with a link that signs you in."),
-    "token": ("access:token", "Create, list and revoke the tokens with which machines join."),
-    "operation": ("operation:operation", "List the operations that are under way, and cancel one of them."),
-    "history": ("history:history", "Show and revert past changes of the configuration."),
-    "events": ("events:events", "Print events of the cluster as they happen."),
-    "incident": ("incident:incident", "Show past failures that moved groups, and write notes about them."),
-    "availability": ("availability:availability", "Show how long each group worked, and why it did not."),
-    "explain": ("explain:explain", "Explain the state of a group, node or resource."),
-    "what-if": ("forecast:what_if", "Show what would happen if nodes failed or were drained."),
-    "forecast": ("forecast:forecast", "Show what would happen after each possible failure."),
-    "support-bundle": ("support:support_bundle", "Collect logs, states and settings of all nodes in one archive."),
-    "drill": ("drill:drill", "Cause failures on purpose, if no group would stay offline."),
-    "lab": ("lab:lab", "Run a test cluster on this machine, and make its nodes fail."),
+SECTIONS = {
+    "Every day": {
+        "status": "Show the problems, nodes and groups of the cluster.",
+        "explain": "Explain the state of a group, node or resource.",
+        "top": "Show the cluster live in this terminal, and change it.",
+        "console": "Show a link that signs you in to the web console.",
+        "drill": "Cause a failure on purpose, to test the failover.",
+    },
+    "Objects": {
+        "cluster": "Create, change, back up, upgrade and stop the cluster.",
+        "node": "Add, drain, restart, fence and evict nodes.",
+        "group": "Start, stop and move groups of resources.",
+        "resource": "Create and change resources, such as addresses.",
+    },
 }
-"""For each noun: the module and the name of its command, and its line of help."""
+"""The commands that the help describes, under their headings."""
+MORE = {
+    "Set-up": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network", "interface"),
+    "Configuration": ("properties", "set", "export", "diff", "apply", "import", "type", "group-set", "fault-domain"),
+    "What happened": ("incident", "history", "events", "availability", "operation", "support-bundle"),
+    "What would happen": ("what-if", "forecast", "lab"),
+}
+"""The commands that the help only names."""
+NOUNS = tuple(noun for section in (*SECTIONS.values(), *MORE.values()) for noun in section)
+PLACES = {
+    "interface": "network:interface",
+    "set": "properties:set_several",
+    "import": "importing:import_",
+    "type": "resource_type:resource_type",
+    "what-if": "forecast:what_if",
+    "support-bundle": "support:support_bundle",
+    **{noun: f"configuration:{noun}" for noun in ("export", "apply", "diff")},
+    **{noun: f"access:{noun}" for noun in ("user", "console", "token")},
+}
+"""The module and the name of each command for which they differ from its noun."""
 
 
-def keep_example_lines(command: click.Command) -> None:
-    r"""Let click print the examples in the help texts line by line, also those of subcommands.
+def prepare(command: click.Command) -> None:
+    r"""Let the shell complete names, and click print examples line by line. Do the same for all subcommands.
 
     Click does not join the lines of a paragraph after a backspace character. A raw docstring has `\b` instead.
     """
+    complete_names(command)
     if command.help:
         command.help = command.help.replace("\\b\n", "\b\n")
     if isinstance(command, click.Group):
         for subcommand in command.commands.values():
-            keep_example_lines(subcommand)
+            prepare(subcommand)
 
 
 class LazyNouns(click.Group):
@@ -111,21 +110,24 @@ class LazyNouns(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Load and return the command of a noun."""
         del ctx
-        entry = NOUNS.get(cmd_name)
-        if entry is None:
+        if cmd_name not in NOUNS:
             return None
-        module, _, name = entry[0].partition(":")
+        own = cmd_name.replace("-", "_")
+        module, _, name = PLACES.get(cmd_name, f"{own}:{own}").partition(":")
         command = getattr(importlib.import_module(f"quorate.cli.commands.{module}"), name)
         assert isinstance(command, click.Command)
-        keep_example_lines(command)
+        prepare(command)
         return command
 
     @override
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the nouns into the help text without loading their modules."""
         del ctx
-        with formatter.section("Commands"):
-            formatter.write_dl([(noun, words) for noun, (_, words) in NOUNS.items()])
+        for heading, nouns in SECTIONS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(noun.ljust(8), words) for noun, words in nouns.items()])
+        with formatter.section("More (see quorate COMMAND --help)"):
+            formatter.write_dl([(f"{heading}:", ", ".join(nouns)) for heading, nouns in MORE.items()])
 
 
 def _check_encoding(words: Sequence[str]) -> None:
@@ -142,18 +144,15 @@ def main() -> None:
     r"""Manage a failover cluster.
 
     \b
-    Example:
-      quorate cluster status
+    From installed machines to a service that survives the loss of one:
+      quorate cluster create alpha root@n1 root@n2 root@n3
+      quorate add web --unit nginx --address 192.0.2.10/24
+      quorate status
+      quorate drill kill n1
 
-    \b
-    Exit status:
-      0  The command has succeeded.
-      1  The command has failed.
-      2  The command was wrong or was refused. Nothing was changed.
-      3  The change has begun, but was not complete in time.
-      4  No node answers, or this machine belongs to no cluster.
-      5  The outcome is unknown. The change may have been made.
+    Exit status: 0 success, 1 failed, 2 wrong or refused (nothing was changed), 3 not complete in time, 4 no node
+    answers, 5 outcome unknown.
     """
 
 
-keep_example_lines(main)
+prepare(main)

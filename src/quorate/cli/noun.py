@@ -10,8 +10,6 @@ import click
 
 from quorate.runtime.overriding import override
 
-PROPERTY_OPTIONS = ("--set", "--parameter")
-
 
 class PropertyCommand(click.Command):
     """A command that takes properties in both forms."""
@@ -34,9 +32,8 @@ class PropertyCommand(click.Command):
 def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
     """Return the option that sets the property of `NAME=VALUE`, with its value. Return nothing if there is none."""
     name, separator, value = word.partition("=")
-    for option in PROPERTY_OPTIONS:
-        if separator and option in options:
-            return option, word
+    if separator and "--set" in options:
+        return "--set", word
     own = f"--{name.replace('_', '-')}"
     return (own, value) if separator and own in options else ()
 

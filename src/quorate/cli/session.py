@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Concatenate, NoReturn, ParamSpec, TypeVar
 import click
 from click.core import ParameterSource
 
+from quorate.cli.amounts import Amount
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.terminal import print_page, say, say_json
 
@@ -29,7 +30,6 @@ R = TypeVar("R")
 T = TypeVar("T")
 V = TypeVar("V", bound="Value")
 
-DEFAULT_WAIT_S = 60.0
 SERVICE_RESTART_S = 20.0
 """Seconds in which the service of an upgraded node must answer again."""
 
@@ -206,26 +206,23 @@ _ENDPOINT = click.option(
     default="",
     callback=not_empty,
     metavar="URL",
-    help="Send the command to the node at https://ADDRESS:PORT or unix:PATH. Default: the value of QUORATE_ENDPOINT, "
-    "else the node of this machine, else the cluster whose certificate is in ~/.config/quorate/profiles.",
+    help="Ask this node, such as https://ADDRESS:7400. Default: this machine, or the saved profile.",
 )
 _REASON = click.option(
     "--reason",
     default="",
     metavar="TEXT",
-    help="Record this reason for the change. `quorate history list` shows the reason.",
+    help="Record this reason in the history.",
 )
-_PREVIEW = click.option("--preview", is_flag=True, help="Show what the command would do, but change nothing.")
-_WAIT = click.option(
-    "--wait", is_flag=True, help="Wait until the change has taken effect. Without --wait, the command can end earlier."
-)
+_PREVIEW = click.option("--preview", is_flag=True, help="Only show what the command would do.")
+_WAIT = click.option("--wait", is_flag=True, help="Wait until the change has taken effect.")
 _TIMEOUT = click.option(
-    "--timeout-s",
-    default=DEFAULT_WAIT_S,
+    "--timeout",
+    "timeout_s",
+    default="60s",
     show_default=True,
-    type=click.FloatRange(0.0, 3600.0),
-    metavar="SECONDS",
-    help="With --wait: wait at most this long. If the change has not taken effect in this time, the exit status is 3.",
+    type=Amount("s", 3600, is_whole=False),
+    help="With --wait: wait at most this long. Then the exit status is 3.",
 )
 
 

@@ -192,11 +192,11 @@ class AsyncCluster:
         The history shows `reason`. With `preview`, nothing is changed, and `AsyncChange.preview` shows the effects.
         """
         query = {**({"to": to} if to else {}), **({"accept_loss": "true"} if accept_loss else {})}
-        return await self.change("POST", "groups", name, "online", query=query, reason=reason, preview=preview)
+        return await self.change("POST", "groups", name, "start", query=query, reason=reason, preview=preview)
 
     async def group_offline(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
         """Take a group offline and keep it offline. `group_online` describes `reason` and `preview`."""
-        return await self.change("POST", "groups", name, "offline", reason=reason, preview=preview)
+        return await self.change("POST", "groups", name, "stop", reason=reason, preview=preview)
 
     async def move_group(self, name: str, *, to: str = "", reason: str = "", preview: bool = False) -> AsyncChange:
         """Move a group to the node `to`, or to the best other node. `group_online` describes `reason` and `preview`."""

@@ -78,7 +78,7 @@ class ThreeNodes(WebServerDemo):
         time.sleep(SILENCE_S)
         scenario.lab.heal()
         scenario.until("the web server answers again", lambda: bool(scenario.answering()))
-        scenario.until("the database answers again", lambda: not scenario.ask("cluster", "status")["problems"])
+        scenario.until("the database answers again", lambda: not scenario.ask("status")["problems"])
         return began_s
 
     def _crash(self) -> float:
@@ -139,7 +139,7 @@ def main() -> int:
     say("All checks passed.")
     if options.keep:
         say("The cluster is still running. Try:")
-        for words in ("exec 1 -- quorate cluster status", "exec 1 -- quorate explain group web", "power-off 2", "down"):
+        for words in ("exec 1 -- quorate status", "exec 1 -- quorate explain group web", "power-off 2", "down"):
             say(f"  .venv/bin/quorate lab {words}")
     return 0
 

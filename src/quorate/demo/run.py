@@ -55,7 +55,7 @@ class Demo:
 
     def read_takeover_bound(self) -> None:
         """Calculate how long an interruption may last if a node fails, and print this."""
-        bound_s = self.scenario.ask("cluster", "status").get("takeover_bound_s")
+        bound_s = self.scenario.ask("status").get("takeover_bound_s")
         bound_ms = (bound_s if isinstance(bound_s, float) else 0.0) * 1000
         self.bound_ms = bound_ms + SLACK_MS
         self.say(f"all nodes are up; if a node fails, its groups start on another node after at most {bound_ms:.0f} ms")

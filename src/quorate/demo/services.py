@@ -230,7 +230,7 @@ class Services(Demo):
         made = self._create_resource(group, "service", type_name, settings, needs)
         if service is FILES:  # clients must never reach a node whose NFS server does not run yet
             self._create_resource(group, "address", "IP Address", address, made)
-        self.cli("group", "online", group, "--wait")
+        self.cli("group", "start", group, "--wait")
         self.say(f"group {group} is online: {service.what}, at {service.address}")
 
     def _create_resource(

@@ -57,14 +57,14 @@ class Recipe:
     def share_quorum(self, machine: Machine) -> None:
         """Use the folder that all machines share as the quorum storage, and wait until the quorum resource votes."""
         words = ["quorum", "set", "node_and_disk_majority", "--directory", self.plan.quorum_path(self.folder)]
-        self._run_checked(machine, *words, "--wait", "--timeout-s", "50")
+        self._run_checked(machine, *words, "--wait", "--timeout", "50")
         self.say(f"the quorum resource votes; its storage is {self.plan.quorum_path(self.folder)} on every node")
 
     def share_record(self, machine: Machine) -> None:
         """Use the shared folder for a light witness, and wait until either node may go on alone."""
         words = ["quorum", "set", "light_witness", "--share", self.plan.quorum_path(self.folder)]
         self.run_with_retries(machine, *words)  # the cluster refuses the command until the other node is up
-        self.run_with_retries(machine, *words, "--wait", "--timeout-s", "50")
+        self.run_with_retries(machine, *words, "--wait", "--timeout", "50")
         self.say(f"the light witness is ready; its record is in {self.plan.quorum_path(self.folder)} on every node")
 
     def create(self, machine: Machine) -> None:

@@ -113,7 +113,7 @@ class Scenario:
     def all_vote(self, count: int) -> bool:
         """Return True if exactly `count` voters are up, and no node waits to be admitted."""
         try:
-            status = self.ask("cluster", "status")
+            status = self.ask("status")
         except LabError:
             return False
         store, nodes = status.get("store"), status.get("nodes")
@@ -138,7 +138,7 @@ class Scenario:
             *("--set", f"command_line={command}", "--set", "user=root"),
             *("--depends-on", "[address]", "--restart-delay-ms", "0"),
         )
-        self.cli(1, "group", "online", GROUP, "--wait")
+        self.cli(1, "group", "start", GROUP, "--wait")
 
     # ---------------------------------------------------------------- observing
 

@@ -35,7 +35,7 @@ class Action(LocalValue):
     """One act on an object of one kind."""
 
     title: str
-    """What the button does, such as `Take {} offline`. The name of the object fills the gap."""
+    """What the button does, such as `Stop {}`. The name of the object fills the gap."""
     note: str = ""
     """What else people should know."""
     choices: Callable[[tuple[str, ...]], tuple[Choice, ...]] = lambda _: ()
@@ -131,25 +131,23 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         override="--ignore-locked",
         override_query=_IGNORE_LOCKED,
     ),
-    ("groups", "online"): Action(
-        "Bring {} online", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="offline"
-    ),
+    ("groups", "start"): Action("Start {}", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="stop"),
     ("groups", "accept-loss"): Action(
         "Let {} go on without missing replicas",
         "All changes are lost that only the missing replicas have.",
         query={"accept_loss": "true"},
         options=lambda _: ("--accept-loss",),
-        command="online",
-        route="online",
+        command="start",
+        route="start",
         is_final=True,
         is_in_menus=False,
     ),
-    ("groups", "offline"): Action(
-        "Take {} offline",
-        "The group stays offline until somebody brings it online again.",
+    ("groups", "stop"): Action(
+        "Stop {}",
+        "The group stays offline until somebody starts it again.",
         override="--ignore-locked",
         override_query=_IGNORE_LOCKED,
-        opposite="online",
+        opposite="start",
     ),
     ("groups", "maintenance"): _maintenance("this group"),
     ("groups", "end-maintenance"): _end_of_maintenance("this group"),
@@ -167,7 +165,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         "The node gets no new groups until you resume it. It keeps its vote.",
         _target("Move its groups to"),
         lambda form: {"target": form.get("to", "")},
-        lambda form: ("--target", form["to"]) if form.get("to") else (),
+        lambda form: ("--to", form["to"]) if form.get("to") else (),
         opposite="resume",
     ),
     ("nodes", "pause"): Action(
@@ -215,15 +213,15 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         ends_object=True,
         is_final=True,
     ),
-    ("resources", "online"): Action(
-        "Bring {} online", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="offline"
+    ("resources", "start"): Action(
+        "Start {}", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="stop"
     ),
-    ("resources", "offline"): Action(
-        "Take {} offline",
+    ("resources", "stop"): Action(
+        "Stop {}",
         "Resources that depend on it go offline first.",
         override="--ignore-locked",
         override_query=_IGNORE_LOCKED,
-        opposite="online",
+        opposite="start",
     ),
     ("resources", "fail"): Action(
         "Simulate a failure of {}", "The cluster reacts as if the resource had failed.", waits=False

@@ -244,7 +244,7 @@ async def test_restore_changes_an_online_group_only_with_force_and_stops_it_firs
     answer = await restoring
     reported = {problem.code: problem.remedy for problem in answer.problems}
     assert reported.keys() == {"nodes_use_restored_data", "group_goes_offline", "group_left_offline"}
-    assert "quorate group online web" in reported["group_left_offline"]
+    assert "quorate group start web" in reported["group_left_offline"]
     assert answer.left_offline == ("web",)
     assert world.view.resources[resource_id(world, "web-app")].record.properties["command_line"] == "/bin/sleep 9"
     assert world.view.intent(world.group_id("same")).persistent_state, "what is as in the backup is not disturbed"
@@ -290,7 +290,7 @@ async def test_failed_restore_names_the_groups_that_it_left_offline(world: NodeI
     with pytest.raises(TemporarilyRefused) as caught:
         await restoring
     assert [problem.code for problem in caught.value.problems] == ["store_unavailable", "group_left_offline"]
-    assert "quorate group online web" in caught.value.problems[1].remedy
+    assert "quorate group start web" in caught.value.problems[1].remedy
 
 
 def resource_id(world: NodeInMemory, name: str) -> str:

@@ -92,7 +92,7 @@ async def test_address_that_cannot_move_between_the_nodes_is_refused(
 async def test_address_is_not_removed_while_clients_may_use_it(world: NodeInMemory) -> None:
     await run(world, set_cluster(address="127.0.1.100"))
     (problem,) = await problems_of(world, run(world, set_cluster(address="")))
-    assert "quorate group offline cluster --wait" in problem.remedy
+    assert "quorate group stop cluster --wait" in problem.remedy
 
 
 async def test_no_group_and_no_group_set_can_wait_for_the_core_group(world: NodeInMemory) -> None:

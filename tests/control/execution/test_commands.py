@@ -476,7 +476,7 @@ async def test_program_without_a_user_is_refused_with_examples_of_the_missing_se
 
 
 async def test_command_does_not_report_a_state_that_the_database_cannot_confirm(world: NodeInMemory) -> None:
-    """Without a majority, `group online --wait` once reported a stopped group as online."""
+    """Without a majority, `group start --wait` once reported a stopped group as online."""
     await running(world)
     assert not (await run(world, online(world))).changed
     world.store.inject(Fault.UNAVAILABLE)

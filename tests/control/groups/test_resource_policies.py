@@ -436,9 +436,9 @@ async def test_resource_on_probation_starts_only_after_the_command_in_its_remedy
     owner.hears(said(made.id, "failed", "no such file"))
     assert await owner.decides() == []
     (remedy,) = (one.remedy for one in cluster_status(world).problems if one.code == "resource_on_probation")
-    assert "quorate resource online app" in remedy
+    assert "quorate resource start app" in remedy
     (step,) = explain_group_view(world, "web").what_would_help
-    assert "then: quorate group online 'web'" in step
+    assert "then: quorate group start 'web'" in step
     await change(world, "app", properties={"command_line": "/bin/sleep 8"})
     assert await owner.decides() == []
     await run(world, lambda v, o: resources.resource_online(v, "app", o))
@@ -458,7 +458,7 @@ async def test_program_that_already_runs_is_reported_and_only_some_types_can_ado
     found = ResourceFact(state="cannot_anywhere", exhausted=True, flags=ResourceFlags(found="process 7 (sleep)"))
     await report(world, app=found)
     assert show_resource(world, "app").flags["was_running"] == "process 7 (sleep)"
-    remedy = "stop the program that already runs there, then start the group: quorate group online 'web'"
+    remedy = "stop the program that already runs there, then start the group: quorate group start 'web'"
     assert remedy in explain_group_view(world, "web").what_would_help
     reported = {event.kind: event.what for event in world.recent_events(10)}
     assert "process 7 (sleep)" in reported["resource_was_running"]

@@ -83,7 +83,7 @@ async def test_member_is_not_rebuilt_while_two_machines_claim_to_be_its_node(wor
 async def test_status_proposes_to_inspect_a_member_with_newer_data_before_a_rebuild(world: NodeInMemory) -> None:
     await report_member(world, 3, fails=True, age="ahead")
     (reported,) = [problem for problem in cluster_status(world).problems if problem.code == "store_member_ahead"]
-    assert reported.remedy.startswith("first run `quorate cluster status` on node")
+    assert reported.remedy.startswith("first run `quorate status` on node")
 
 
 async def test_status_warns_about_a_slow_disk_and_still_counts_the_vote_of_its_node(world: NodeInMemory) -> None:

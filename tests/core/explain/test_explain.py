@@ -47,7 +47,7 @@ def test_offline_group_explains_that_nobody_asked_for_it_to_be_online() -> None:
     cluster = web(online=False)
     cluster.carry_out()
     assert explained(cluster).why_not_running == ("the desired state of the group is offline",)
-    assert explained(cluster).what_would_help == ("quorate group online 'g'",)
+    assert explained(cluster).what_would_help == ("quorate group start 'g'",)
 
 
 def test_empty_group_explains_that_it_has_no_resources() -> None:
@@ -100,7 +100,7 @@ def test_failed_group_explains_the_error_and_that_the_failover_limit_is_reached(
         "resource site has failed, waiting for resource addr",
         "the group stays on its owner: it failed over 1 time within 6 h, and the limit is 1",
     )
-    assert "correct the cause of the failure of resource addr, then: quorate group online 'g'" in found.what_would_help
+    assert "correct the cause of the failure of resource addr, then: quorate group start 'g'" in found.what_would_help
 
 
 def test_failed_group_explains_that_no_other_node_can_take_it() -> None:
@@ -129,7 +129,7 @@ def test_group_explains_that_one_resource_is_offline_by_request() -> None:
     cluster.fact()
     found = explained(cluster)
     assert found.why_not_running == ("the desired state of resource site is offline",)
-    assert found.what_would_help == ("quorate resource online 'site'",)
+    assert found.what_would_help == ("quorate resource start 'site'",)
 
 
 def test_group_explains_that_it_stops_in_order_to_move_to_another_node() -> None:

@@ -82,7 +82,7 @@ def test_group_on_hold_explains_the_reason_and_the_command_that_starts_it() -> N
     assert found.why_here[0].startswith("the group is on hold on node n1")
     assert found.why_not_running[0].startswith("the group is on hold on node n1: the cluster does not start it")
     assert found.waits_for == ("the priority is 0: the group starts only on request",)
-    assert found.what_would_help == ("start the group: quorate group online 'g'",)
+    assert found.what_would_help == ("start the group: quorate group start 'g'",)
 
 
 def test_waiting_group_explains_which_group_it_waits_for_and_how_long_at_most() -> None:
@@ -167,7 +167,7 @@ def test_resource_that_is_offline_by_request_waits_for_nothing() -> None:
     found = resource(cluster, "site")
     assert found.why_so[0] == "the desired state is offline, requested for this resource"
     assert not found.waits_for
-    assert found.what_would_help == ("quorate resource online 'site'",)
+    assert found.what_would_help == ("quorate resource start 'site'",)
 
 
 def test_manual_move_is_explained_only_while_it_prevents_a_failback() -> None:
@@ -195,7 +195,7 @@ def test_explanation_proposes_to_end_maintenance_before_a_group_is_started() -> 
     cluster.node(1, maintenance=Maintenance(author="ann", reason="disks"))
     assert group(cluster).what_would_help == (
         "end the maintenance first: quorate node maintenance n1 --off",
-        "quorate group online 'g'",
+        "quorate group start 'g'",
     )
 
 

@@ -88,7 +88,7 @@ def test_resource_without_restarts_left_shows_its_failures_and_how_to_start_it()
     found = of_resource(cluster)
     assert found.if_it_fails[0] == "no restarts are left on this node"
     assert found.failures == ("node n1: 2 failures, the last one: exit 1",)
-    assert found.what_would_help[0].endswith("quorate resource online 'r'")
+    assert found.what_would_help[0].endswith("quorate resource start 'r'")
     cluster.intent(persistent_state=True, clear_failures=1)
     assert "(the counts have been reset since then)" in of_resource(cluster).failures[0]
 
@@ -122,7 +122,7 @@ def test_resource_that_does_not_stop_is_named_also_in_an_offline_group(kind: str
 def test_group_explains_when_its_failed_resource_restarts() -> None:
     found = of_group(reported(AWAITS_RESTART, restart_threshold=3))
     assert found.why_not_running == ("resource r has failed; it waits for restart 1 of 3, which is due in 5 s",)
-    assert found.what_would_help == ("wait for the restart, or start resource r now: quorate group online 'g'",)
+    assert found.what_would_help == ("wait for the restart, or start resource r now: quorate group start 'g'",)
 
 
 def test_group_explains_that_its_owner_has_restarted() -> None:

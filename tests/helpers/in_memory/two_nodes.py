@@ -153,8 +153,8 @@ def two_nodes(tmp_path: Path) -> Iterator[TwoNodes]:
                 line.run(
                     "resource", "create", f"{name}-server", "--group", name, "--type", "generic_application", *program
                 )
-            line.run("group", "online", "web", "--wait")
-            line.run("group", "online", "database", "--to", "node2", "--wait")
+            line.run("group", "start", "web", "--wait")
+            line.run("group", "start", "database", "--to", "node2", "--wait")
             yield cluster
         finally:
             line.do(cluster.stop())

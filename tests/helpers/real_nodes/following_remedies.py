@@ -48,14 +48,14 @@ def execute(cluster: Cluster, asked: str, command: Command) -> str:
         backends.start(cluster.lab.backend, machine, line, cluster.lab.recipe(lambda _: None).log(machine))
         return ""
     done = backends.run(cluster.lab.backend, machine, line, limit_s=LIMIT_S, capture=True)
-    is_without_data = command.words == "cluster status"  # a node without the database answers only with its problems
+    is_without_data = command.words == "status"  # a node without the database answers only with its problems
     assert done.returncode == 0 or is_without_data, f"{command} was refused: {done.stderr}"
     return done.stdout + done.stderr
 
 
 def problem(cluster: Cluster, code: str, asked: str) -> str | None:
     """Return the remedy of a problem that the status shows, or None."""
-    found = cluster.read_json(asked, "cluster", "status")["problems"]
+    found = cluster.read_json(asked, "status")["problems"]
     assert isinstance(found, list)
     return next((str(one["remedy"]) for one in found if one["code"] == code), None)
 

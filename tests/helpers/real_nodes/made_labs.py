@@ -129,7 +129,7 @@ def shown(lab: Lab, *words: str, on: int = 1) -> dict[str, Any]:
 
 def voters_up(lab: Lab, on: int = 1) -> list[str]:
     """Return the voters that are up, as a node reports them. Return nothing if the node cannot tell."""
-    return list(shown(lab, "cluster", "status", on=on).get("store", {}).get("voters_up", ()))
+    return list(shown(lab, "status", on=on).get("store", {}).get("voters_up", ()))
 
 
 def node_states(lab: Lab, on: int = 1) -> dict[str, str]:
@@ -147,4 +147,4 @@ def run_program(lab: Lab, group: str, command: str, *options: str, on: int = 1, 
     quorate_output(lab, on, "group", "create", group, *options)
     words = ("--group", group, *A_PROGRAM, "--set", f"command_line={command}")
     quorate_output(lab, on, "resource", "create", resource, *words)
-    quorate_output(lab, on, "group", "online", group, "--wait")
+    quorate_output(lab, on, "group", "start", group, "--wait")

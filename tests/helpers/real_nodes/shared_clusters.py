@@ -115,5 +115,5 @@ def _reset_lab(lab: Lab) -> Lab:
 
 
 def _voters(lab: Lab) -> list[str]:
-    done = quorate(lab, 1, "cluster", "status", "--json")
+    done = quorate(lab, 1, "status", "--json")
     return sorted(json.loads(done.stdout)["store"]["voters_up"]) if done.returncode == 0 else []

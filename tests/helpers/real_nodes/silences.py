@@ -41,7 +41,7 @@ def program_group(cluster: Cluster, name: str, node: str, command: str, *setting
             cli(node, "group", "set", name, *settings)
         program = ("--type", "generic_application", "--set", f"command_line={command}", "--set", "user=root")
         cli(node, "resource", "create", name, "--group", name, *program)
-        cli(node, "group", "online", name, "--wait")
+        cli(node, "group", "start", name, "--wait")
         yield
     finally:
         cluster.restore()
@@ -67,7 +67,7 @@ def open_connection(cluster: Cluster, node: str) -> Iterator[Callable[[str], Cal
             "user=root",
         )
         cli(node, "resource", "create", "echo-server", "--group", "echo", *server, "--depends-on", "[echo-address]")
-        cli(node, "group", "online", "echo", "--wait")
+        cli(node, "group", "start", "echo", "--wait")
         until("it listens", lambda: f"{ECHO_ADDRESS}:7" in cluster.execute(node, "ss", "-Hltn"))
         words = backend.network_command(cluster.lab.machine("client"), (PYTHON, "-I", "-c", _CLIENT))
         with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
@@ -119,7 +119,7 @@ def check_survivor_keeps_its_program(lab: Lab, survivor: int, lose_other: Callab
     program = ("--type", "generic_application", "--set", f"command_line={command}", "--set", "user=root")
     cli("group", "create", "kept", "--preferred", f"node{survivor}")
     cli("resource", "create", "kept", "--group", "kept", *program)
-    cli("group", "online", "kept", "--wait")
+    cli("group", "start", "kept", "--wait")
     kept = int(subprocess.check_output(("pgrep", "--full", "--exact", command)))
     lose_other()
     until("the other node is down", lambda: "down" in node_states(lab, survivor).values(), 3 * LIMIT_S)

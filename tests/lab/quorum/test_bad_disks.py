@@ -67,7 +67,7 @@ def mount(*words: str) -> None:
 
 
 def status(lab: Lab, number: int) -> dict[str, Any]:
-    words = (*PROGRAM, "cluster", "status", "--json")
+    words = (*PROGRAM, "status", "--json")
     done = backends.run(lab.backend, lab.machine(number), words, limit_s=LIMIT_S, capture=True)
     empty = {"store": {"voters_up": []}, "problems": []}
     return json.loads(done.stdout) if done.returncode == 0 else empty

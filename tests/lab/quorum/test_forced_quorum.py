@@ -31,7 +31,7 @@ def start(scenario: Scenario, *words: str) -> tuple[int, str]:
 
 def is_said_to_be_forced(scenario: Scenario) -> bool:
     """Return True if the status reports that the quorum was forced."""
-    return "quorum_forced" in str(scenario.ask("cluster", "status")["problems"])
+    return "quorum_forced" in str(scenario.ask("status")["problems"])
 
 
 @pytest.mark.soak
@@ -140,7 +140,7 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
 
     def hear(nodes: str) -> bool:
         text = f"the database of {nodes} does not run, or has no majority"
-        return all(text in quorate(lab, node, "cluster", "status", "--json").stdout for node in (2, 3))
+        return all(text in quorate(lab, node, "status", "--json").stdout for node in (2, 3))
 
     three.until("both have decided to wait", lambda: waiting() == {"node2", "node3"})
     three.until("they hear each other", lambda: hear("node2, node3"))

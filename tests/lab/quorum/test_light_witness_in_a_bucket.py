@@ -48,7 +48,7 @@ def beside_a_bucket(lab: Lab, servers: ObjectServers) -> Lab:
     """The same two nodes, with a light witness in a bucket."""
     give_credentials(lab)
     quorate_output(
-        lab, 1, "quorum", "set", "light_witness", "--s3", servers.address("s3", "c"), "--wait", "--timeout-s", "50"
+        lab, 1, "quorum", "set", "light_witness", "--s3", servers.address("s3", "c"), "--wait", "--timeout", "50"
     )
     return lab
 
@@ -93,6 +93,6 @@ def test_light_witness_can_move_to_another_object_store_while_nodes_run(
     address = servers.address("azure", "c")
     in_use = quorate(lab, 2, "quorum", "set", "light_witness", "--azure", address)
     assert (in_use.returncode, "quorum_storage_in_use" in in_use.stderr) == (2, True), in_use.stderr
-    quorate_output(lab, 2, "quorum", "set", "node_majority", "--wait", "--timeout-s", "50")
-    quorate_output(lab, 2, "quorum", "set", "light_witness", "--azure", address, "--wait", "--timeout-s", "50")
+    quorate_output(lab, 2, "quorum", "set", "node_majority", "--wait", "--timeout", "50")
+    quorate_output(lab, 2, "quorum", "set", "light_witness", "--azure", address, "--wait", "--timeout", "50")
     assert margin(lab, 1) == (2, 1)

@@ -60,7 +60,7 @@ class Cluster:
         """Wait until the status has no problem. Just after a start, the votes alone show the state before it."""
 
         def is_healthy(on: int) -> bool:
-            status = shown(self.lab, "cluster", "status", on=on)
+            status = shown(self.lab, "status", on=on)
             return bool(status) and not status["problems"] and len(status["store"]["voters_up"]) == 3
 
         until("all three vote", lambda: is_healthy(1) and is_healthy(2), LIMIT_S)
@@ -131,7 +131,7 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
     cluster.disks.attach(holder)
 
     def status() -> str:
-        done = quorate(cluster.lab, holder, "cluster", "status")
+        done = quorate(cluster.lab, holder, "status")
         return " ".join((done.stdout + done.stderr).split())
 
     until("the status says so", lambda: "the data of the quorum resource are missing" in status(), LIMIT_S)
@@ -153,7 +153,7 @@ def test_survivor_says_that_the_data_of_the_member_are_missing(cluster: Cluster,
 def test_other_node_takes_the_disk_and_goes_on_alone_if_only_the_disk_votes(cluster: Cluster) -> None:
     lab = cluster.lab
     quorate_output(lab, 1, "quorum", "set", "disk_only", "--wait")
-    assert shown(lab, "cluster", "status")["store"]["voters"] == ["quorum resource"]
+    assert shown(lab, "status")["store"]["voters"] == ["quorum resource"]
     quorate_output(lab, 1, "group", "create", "only-on-the-disk")
     holder = cluster.holder()
     other = 3 - holder

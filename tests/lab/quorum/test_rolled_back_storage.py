@@ -31,7 +31,7 @@ def codes(scenario: Scenario, node: int) -> dict[str, str]:
     done = backends.run(
         scenario.lab.backend,
         scenario.lab.machine(node),
-        (*PROGRAM, "cluster", "status", "--json"),
+        (*PROGRAM, "status", "--json"),
         limit_s=30.0,
         capture=True,
     )
@@ -41,7 +41,7 @@ def codes(scenario: Scenario, node: int) -> dict[str, str]:
 
 def voters_up(scenario: Scenario) -> int:
     try:
-        return len(scenario.ask("cluster", "status")["store"]["voters_up"])  # type: ignore[index]
+        return len(scenario.ask("status")["store"]["voters_up"])  # type: ignore[index]
     except LabError:
         return 0
 

@@ -64,7 +64,7 @@ def test_third_node_has_no_vote_and_the_member_of_a_voter_can_be_rebuilt(lab: La
     either(lab, "node1", "node2")
     assert "quorate quorum set node_majority" in str(quorum(lab)["sentences"])
     assert "member_serves" in quorate(lab, 1, "node", "rebuild-member", "node2").stderr
-    quorate_output(lab, 1, "node", "rebuild-member", "node2", "--force", "--wait", "--timeout-s", "50")
+    quorate_output(lab, 1, "node", "rebuild-member", "node2", "--force", "--wait", "--timeout", "50")
     either(lab, "node1", "node2")
 
 

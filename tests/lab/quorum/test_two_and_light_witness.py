@@ -98,14 +98,14 @@ def alone(scenario: Scenario) -> list[int]:
     found = []
     for node in (1, 2):
         with contextlib.suppress(LabError):
-            store = json.loads(scenario.cli(node, "cluster", "status", "--json"))["store"]
+            store = json.loads(scenario.cli(node, "status", "--json"))["store"]
             found += [node] if store["voters_up"] == [f"node{node}"] else []
     return found
 
 
 def waits(scenario: Scenario, node: int) -> bool:
     """Return True if the node says that the database does not answer, and that the node does not go on alone."""
-    told = json.loads(scenario.cli(node, "cluster", "status", "--json"))["problems"]
+    told = json.loads(scenario.cli(node, "status", "--json"))["problems"]
     codes = {problem["code"] for problem in told}
     return "light_witness_waits" in codes and bool(codes & {"database_silent", "database_silent_and_lease_over"})
 
@@ -159,7 +159,7 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
 def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(two: Scenario) -> None:
     for node in (1, 2):
         two.lab.storage(node, present=False)
-    two.until("it is told", lambda: "light_witness_trouble" in str(two.ask("cluster", "status")))
+    two.until("it is told", lambda: "light_witness_trouble" in str(two.ask("status")))
     path = start_writer(two, "node1", "cut", 20.0)
     two.lab.cut("node1", "node2")
     two.until("both have no database and wait", lambda: all(waits(two, node) for node in (1, 2)))
@@ -185,10 +185,10 @@ def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Sc
     two.until("node1 alone votes", lambda: two.all_vote(1))
     two.lab.recipe(lambda _: None, PROGRAM).run(two.lab.machine(2))
     two.until("either may go on alone", lambda: either(two), 90.0)
-    two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout-s", "30")
+    two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "30")
     shown = two.ask("quorum", "show")
     assert (shown["model"], shown["kind"]) == ("node_majority", "")
-    two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout-s", "30")
+    two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout", "30")
     assert either(two)
     assert noticed(two, began_s) == []
 
@@ -204,6 +204,6 @@ def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Sce
         for node in (1, 2):
             two.lab.storage(node, present=True)
 
-    solve(Cluster(two), "vote_change_waits", connect, asked=str(two.ask("cluster", "status")["coordinator"]))
+    solve(Cluster(two), "vote_change_waits", connect, asked=str(two.ask("status")["coordinator"]))
     path = two.lab.plan.quorum_path(two.lab.folder)
-    two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout-s", "30")
+    two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout", "30")

@@ -103,7 +103,7 @@ def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scena
         two.lab.storage(node, present=False)
     try:
         two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
-        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("cluster", "status")["problems"]))
+        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("status")["problems"]))
     finally:
         for node in (1, 2):
             two.lab.storage(node, present=True)
@@ -115,11 +115,11 @@ def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scena
 @pytest.mark.conformance("QU-11")
 def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario) -> None:
     server = two.server_pid(two.lab.machine(1))
-    two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout-s", "40")
+    two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     shown = two.ask("quorum", "show")
     assert (shown["needed"], len(shown["voters"])) == (2, 2)  # type: ignore[arg-type]
     path = two.lab.plan.quorum_path(two.lab.folder)
-    two.cli(2, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout-s", "50")
+    two.cli(2, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
     shown = two.ask("quorum", "show")
     assert [voter["name"] for voter in shown["voters"] if voter["votes"]] == ["quorum resource"]  # type: ignore[attr-defined]
     assert two.server_pid(two.lab.machine(1)) == server
@@ -130,19 +130,19 @@ def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario)
     two.until("it is back", lambda: up(two) == {"node1", "node2"}, 40.0)
     two.until("the group is at home", lambda: two.answering() == "node1", 40.0)
     server = two.server_pid(two.lab.machine(1))
-    two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout-s", "50")
+    two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout", "50")
     two.until("all three vote", lambda: two.all_vote(3), 40.0)
     assert two.server_pid(two.lab.machine(1)) == server
 
 
 @pytest.mark.soak
 def test_new_empty_folder_can_have_the_name_of_a_former_quorum_storage(two: Scenario) -> None:
-    two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout-s", "40")
+    two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     two.until("the storage is given up", lambda: two.ask("quorum", "show")["path"] == "")
     for part in (two.lab.folder / SHARED_FOLDER).iterdir():
         shutil.rmtree(part) if part.is_dir() else part.unlink()
     path = two.lab.plan.quorum_path(two.lab.folder)
-    two.cli(1, "quorum", "set", "node_and_disk_majority", "--directory", path, "--wait", "--timeout-s", "50")
+    two.cli(1, "quorum", "set", "node_and_disk_majority", "--directory", path, "--wait", "--timeout", "50")
     two.until("all three vote", lambda: two.all_vote(3), 40.0)
 
 
@@ -156,7 +156,7 @@ def test_invalid_quorum_settings_are_refused(two: Scenario) -> None:
 @pytest.mark.conformance("QU-05", "QU-13")
 def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -> None:
     path = two.lab.plan.quorum_path(two.lab.folder)
-    two.cli(1, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout-s", "50")
+    two.cli(1, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
     owner = holder(two)
     away = "node2" if owner == "node1" else "node1"
     two.lab.power_off(away)
@@ -170,7 +170,7 @@ def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -
     for node in (1, 2):
         two.lab.storage(node, present=True)
     two.until("the group is at home", lambda: two.answering() == "node1", 60.0)
-    two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout-s", "50")
+    two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout", "50")
 
 
 @pytest.fixture
@@ -213,7 +213,7 @@ def test_group_stays_online_when_writes_to_the_quorum_storage_hang(
     freezing("--freeze")
     try:
         two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
-        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("cluster", "status")["problems"]))
+        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("status")["problems"]))
         two.cli(2, "group", "create", "written-meanwhile")
     finally:
         freezing("--unfreeze")

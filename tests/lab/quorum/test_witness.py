@@ -115,7 +115,7 @@ def test_a_machine_joins_as_a_witness_and_votes(lab: Lab, witness: Witness) -> N
     assert kept == {"node.pem", "node.key", "node-ca.pem"}, "no secret of the cluster"
     witness.start()
     until("it waits", lambda: witness.state() == "waiting", LIMIT_S)
-    quorate_output(lab, 1, "quorum", "set", "node_and_disk_majority", "--witness", where, "--wait", "--timeout-s", "40")
+    quorate_output(lab, 1, "quorum", "set", "node_and_disk_majority", "--witness", where, "--wait", "--timeout", "40")
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)
     assert "witness_not_alone" in quorate(lab, 1, "quorum", "set", "disk_only").stderr
     quorum = shown(lab, "quorum", "show", on=2)
@@ -130,7 +130,7 @@ def test_witness_host_and_its_member_have_the_priority_of_a_node(witness: Witnes
 
 def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witness) -> None:
     """The witness restarts when its turn comes, and the nodes accept it. The next test needs its vote."""
-    quorate_output(lab, 1, "cluster", "replace-keys", "--wait", "--timeout-s", "60")
+    quorate_output(lab, 1, "cluster", "replace-keys", "--wait", "--timeout", "60")
     nodes = lab.folder / "node1/root/var/lib/quorate/pki/node-ca.pem"
     own = witness.folder / "pki/node-ca.pem"
     until("the witness has the same keys as the nodes", lambda: own.read_text() == nodes.read_text(), LIMIT_S)
@@ -231,7 +231,7 @@ def test_witness_with_an_older_disk_does_not_vote_and_gets_a_new_member(lab: Lab
 
 
 def test_witness_can_leave_when_the_cluster_no_longer_counts_its_vote(lab: Lab, witness: Witness) -> None:
-    quorate_output(lab, 1, "quorum", "set", "node_majority", "--wait", "--timeout-s", "40")
+    quorate_output(lab, 1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     until("its member has ended", lambda: witness.state() == "waiting", LIMIT_S)
     left = witness.run("leave", lab.plan.name)
     assert left.returncode == 0, left.stderr

@@ -113,7 +113,7 @@ EXAMPLES: Final[Mapping[type[Value], Value]] = {
             title="the shop",
             changes=(
                 ChangeRequest(path="/v1/groups", body={"name": "shop"}),
-                ChangeRequest(path="/v1/groups/shop/online"),
+                ChangeRequest(path="/v1/groups/shop/start"),
             ),
         ),
     )

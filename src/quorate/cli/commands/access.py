@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.questions import ask
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, changes, not_empty, reads, refuse_options
@@ -33,11 +34,12 @@ def user() -> None:
 @click.argument("name", metavar="PERSON")
 @_ROLE
 @click.option(
-    "--days",
-    default=365,
+    "--valid-for",
+    "days",
+    type=Amount("d"),
+    default="365d",
     show_default=True,
-    metavar="1-1095",
-    help="Number of days for which the certificate is valid.",
+    help="How long the certificate is valid.",
 )
 @click.option(
     "--folder",
@@ -216,7 +218,7 @@ def token() -> None:
 
 @token.command()
 @click.option(
-    "--hours", default=24, show_default=True, metavar="1-720", help="Number of hours for which the token is valid."
+    "--valid-for", "hours", type=Amount("h"), default="24h", show_default=True, help="How long the token is valid."
 )
 @click.option("--witness", is_flag=True, help="Create a token for a witness host instead of a node.")
 @click.option("--quiet", is_flag=True, help="Print only the token.")

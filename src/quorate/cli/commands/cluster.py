@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.commands.backup import backup, show_copy
 from quorate.cli.commands.force_quorum import start
 from quorate.cli.commands.maintenance import of_cluster
@@ -172,21 +173,6 @@ def create(
     say("then create a token for each further node: quorate token create")
 
 
-@cluster.command()
-@reads
-def status(session: Session) -> None:
-    r"""Show the nodes, groups, votes and problems of the cluster.
-
-    \b
-    Example:
-      quorate cluster status
-    """
-    from quorate.schema.objects import ClusterStatus
-
-    session.warns_if_outdated = False  # the status lists this problem itself
-    session.show(session.fetch(ClusterStatus, "cluster"))
-
-
 @cluster.command("set")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
 @changes
@@ -319,7 +305,12 @@ def set_certificate(session: Session, certificate: str | None, key: str | None, 
 @click.option("--node", "nodes", multiple=True, callback=not_empty, metavar="NODE", help="Upgrade only this node.")
 @click.option("--accept-outage", is_flag=True, help="Go on even if groups are offline meanwhile.")
 @click.option(
-    "--limit-s", type=click.IntRange(0, 86_400), default=900, show_default=True, help="Longest wait for each step."
+    "--timeout",
+    "limit_s",
+    type=Amount("s", 86_400),
+    default="15min",
+    show_default=True,
+    help="Longest wait for each step.",
 )
 @reads
 def upgrade(
@@ -413,25 +404,21 @@ def stop(session: Session) -> None:
 
 
 @cluster.command()
-@click.option(
-    "--force",
-    is_flag=True,
-    help="Confirm that you want to destroy the cluster. Without --force, the command is refused.",
-)
+@click.option("--yes", is_flag=True, help="Confirm that you want to destroy the cluster. Required.")
 @changes
-def destroy(session: Session, force: bool) -> None:
+def destroy(session: Session, yes: bool) -> None:
     r"""Destroy the cluster permanently.
 
     All groups go offline and all nodes stop. The machines of the nodes then belong to no cluster, and the files of the
-    nodes are kept under another name. If a node is down now, run `quorate node cleanup --force` on its machine later.
+    nodes are kept under another name. If a node is down now, run `quorate node cleanup --yes` on its machine later.
 
     \b
     Example:
-      quorate cluster destroy --force --wait
+      quorate cluster destroy --yes --wait
     """
     from quorate.schema.cluster import DestroyRequest
 
-    changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=force))
+    changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=yes))
     wait_for_end(session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops")
 
 

@@ -74,7 +74,7 @@ def isolate(session: Session, node: str) -> None:
 
     \b
     Example:
-      quorate drill isolate node2 --wait --timeout-s 120
+      quorate drill isolate node2 --wait --timeout 120
     """
     _start(session, "isolate", node)
 

@@ -6,6 +6,7 @@ import sys
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.noun import Noun
 from quorate.cli.secret_files import secret_file_option, secrets_in
@@ -68,7 +69,7 @@ def show(session: Session, name: str) -> None:
     "the option for more nodes.",
 )
 @click.option(
-    "--parameter",
+    "--set",
     "parameters",
     multiple=True,
     metavar="NAME=VALUE",
@@ -91,10 +92,10 @@ def show(session: Session, name: str) -> None:
     "fails, it uses all devices of the next level.",
 )
 @click.option(
-    "--delay-ms",
+    "--delay",
+    "delay_ms",
+    type=Amount("ms"),
     default=0,
-    show_default=True,
-    metavar="MILLISECONDS",
     help="Wait this long before this device switches a failed node off. If the node returns in this time, it is not "
     "switched off.",
 )
@@ -106,11 +107,11 @@ def show(session: Session, name: str) -> None:
     help="If a call of the fence agent fails, repeat it at most N times.",
 )
 @click.option(
-    "--call-limit-s",
+    "--call-timeout",
     "call_timeout_s",
-    default=30,
+    type=Amount("s"),
+    default="30s",
     show_default=True,
-    metavar="SECONDS",
     help="Stop the fence agent after this time, and count the call as failed.",
 )
 @changes
@@ -135,7 +136,7 @@ def create(
     \b
     Example:
       quorate fence create ipmi-node2 --agent fence_ipmilan --node node2=1 \
-        --parameter ip=10.0.0.12 --parameter username=admin \
+        --set ip=10.0.0.12 --set username=admin \
         --secret-file password=/root/ipmi-password
     """
     from quorate.schema.fencing import NewFenceDevice
@@ -158,7 +159,7 @@ def create(
 @fence.command("set")
 @click.argument("name", metavar="DEVICE")
 @click.option(
-    "--parameter",
+    "--set",
     "parameters",
     multiple=True,
     metavar="NAME=VALUE",
@@ -221,11 +222,11 @@ def check(session: Session, name: str) -> None:
 
 
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:
-    """Return the values of the options --parameter. Raise Refused if one of them looks like a secret."""
+    """Return the values of the options --set. Raise Refused if one of them looks like a secret."""
     from quorate.model.problems import Refused, error
     from quorate.model.secret_rule import is_secret_name
 
-    found = parse_pairs("--parameter", given)
+    found = parse_pairs("--set", given)
     if secrets := [name for name, value in found.items() if value and is_secret_name(name)]:
         raise Refused([error("secret_in_arguments", property=name) for name in secrets])
     return found

@@ -78,7 +78,8 @@ def domain_loss(session: Session, name: str) -> None:
 @what_if.command()
 @click.argument("node", metavar="NODE")
 @click.option(
-    "--target",
+    "--to",
+    "target",
     default="",
     callback=not_empty,
     metavar="NODE",

@@ -45,7 +45,7 @@ def group() -> None:
 def create(session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...]) -> None:
     r"""Create an empty group that is offline.
 
-    `quorate resource create` adds resources to the group, and `quorate group online` starts the group.
+    `quorate resource create` adds resources to the group, and `quorate group start` starts the group.
 
     \b
     Example:
@@ -99,7 +99,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 )
 @ignore_locked
 @changes
-def online(session: Session, name: str, now: bool, to: str, accept_loss: bool, ignore_locked: bool) -> None:
+def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ignore_locked: bool) -> None:
     r"""Start a group, and keep it online.
 
     All resources of the group start, and their failure counts are reset. The group starts on its owner, the node that
@@ -109,32 +109,32 @@ def online(session: Session, name: str, now: bool, to: str, accept_loss: bool, i
 
     \b
     Examples:
-      quorate group online web --wait
-      quorate group online db --accept-loss --reason "node2 has burnt down"
+      quorate group start web --wait
+      quorate group start db --accept-loss --reason "node2 has burnt down"
     """
     query = {"to": to} if to else {}
     changed = session.change(
-        "POST", "groups", name, "online", query=query, now=now, accept_loss=accept_loss, ignore_locked=ignore_locked
+        "POST", "groups", name, "start", query=query, now=now, accept_loss=accept_loss, ignore_locked=ignore_locked
     )
-    session.finish(changed, "online", "is being brought online")
+    session.finish(changed, "online", "is starting")
 
 
 @group.command()
 @click.argument("name", metavar="GROUP")
 @ignore_locked
 @changes
-def offline(session: Session, name: str, ignore_locked: bool) -> None:
+def stop(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Stop a group, and keep it offline.
 
     All resources of the group stop. A move that has not begun is cancelled. The group stays offline until somebody
-    starts it again with `quorate group online`.
+    starts it again with `quorate group start`.
 
     \b
     Example:
-      quorate group offline web --wait
+      quorate group stop web --wait
     """
-    changed = session.change("POST", "groups", name, "offline", ignore_locked=ignore_locked)
-    session.finish(changed, "offline", "is being taken offline")
+    changed = session.change("POST", "groups", name, "stop", ignore_locked=ignore_locked)
+    session.finish(changed, "offline", "is stopping")
 
 
 @group.command()
@@ -263,7 +263,7 @@ def destroy(session: Session, name: str, yes: bool, ignore_locked: bool) -> None
     r"""Stop a group, and delete it with all its resources.
 
     The command always waits until the group is offline, even without --wait. If the group is not offline after
-    --timeout-s, the group is not deleted. Run `quorate group destroy` again later.
+    --timeout, the group is not deleted. Run `quorate group destroy` again later.
 
     \b
     Example:

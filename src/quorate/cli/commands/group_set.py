@@ -7,6 +7,7 @@ from typing import ParamSpec, TypeVar
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.noun import Noun
 from quorate.cli.session import Session, changes, reads, split_names
 
@@ -59,12 +60,12 @@ def _set_options(function: Callable[P, R]) -> Callable[P, R]:
             help="Count the set as ready when this number of its groups is ready. Default for a new set: all.",
         ),
         click.option(
-            "--delay-s",
-            type=int,
+            "--delay",
+            "delay_s",
+            type=Amount("s"),
             default=None,
-            metavar="SECONDS",
             help="When enough groups of the set are ready, wait this long before the set itself counts as ready. "
-            "Default for a new set: 20.",
+            "Default for a new set: 20s.",
         ),
         click.option("--description", default=None, metavar="TEXT", help="Set a comment about the set, for people."),
     )
@@ -128,7 +129,7 @@ def change(session: Session, /, name: str, **settings: object) -> None:
 
     \b
     Example:
-      quorate group-set set databases --count majority --delay-s 10
+      quorate group-set set databases --count majority --delay 10s
     """
     session.finish(session.change("PATCH", "sets", name, body=_request("", **settings)), "changed")  # type: ignore[arg-type]
 

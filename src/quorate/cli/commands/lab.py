@@ -321,6 +321,6 @@ def execute(name: str, node: str, words: tuple[str, ...]) -> None:
 
     \b
     Example:
-      quorate lab exec 1 -- quorate cluster status
+      quorate lab exec 1 -- quorate status
     """
     sys.exit(Lab.find(name).execute(node, words[1:] if words[0] == "--" else words))

@@ -2,36 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from typing import Final
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.session import Session, changes, refuse_options
-from quorate.runtime.overriding import override
-
-UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
-
-
-class Duration(click.ParamType[int]):
-    """A duration such as `90s`, `30m`, `4h` or `2d`. A number without a unit means seconds."""
-
-    name = "duration"
-
-    @override
-    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """Return the duration in seconds. Raise Refused."""
-        del param, ctx
-        if isinstance(value, int):
-            return value
-        found = re.fullmatch(r"(\d+)([smhd]?)", str(value).strip())
-        if found is None:
-            from quorate.model.problems import Refused, error, quoted
-
-            raise Refused([error("duration_form", value=quoted(str(value)))])
-        return int(found[1]) * UNITS[found[2] or "s"]
-
 
 IN_MAINTENANCE: Final = defaultdict(
     lambda: "in maintenance; the cluster does not start, restart or move groups automatically",
@@ -42,10 +19,9 @@ IN_MAINTENANCE: Final = defaultdict(
 FOR_OPTION = click.option(
     "--for",
     "for_s",
-    type=Duration(),
+    type=Amount("s"),
     default=0,
-    metavar="TIME",
-    help="End the maintenance automatically after this time, for example 90s, 30m, 4h or 2d. Without --for, the "
+    help="End the maintenance automatically after this time, for example 90s, 30min, 4h or 2d. Without --for, the "
     "maintenance lasts until you give --off.",
 )
 OFF_OPTION = click.option("--off", is_flag=True, help="End the maintenance now.")

@@ -96,7 +96,8 @@ def resume(session: Session, name: str, failback: str) -> None:
 @node.command()
 @click.argument("name", metavar="NODE")
 @click.option(
-    "--target",
+    "--to",
+    "target",
     default="",
     metavar="NODE",
     callback=not_empty,

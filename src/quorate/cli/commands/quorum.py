@@ -74,16 +74,14 @@ def show(session: Session) -> None:
     "--dynamic/--no-dynamic",
     "dynamic",
     default=None,
-    help="Take the vote of a lost node away if the cluster can then survive more failures (default for a new "
-    "cluster). With --no-dynamic, a lost node keeps its vote.",
+    help="Take the vote of a lost node away if that lets the cluster survive more failures.",
 )
 @click.option(
     "--lower-priority",
     default=None,
     callback=not_empty,
     metavar="NODE",
-    help="With node_majority and an even number of voters, this node does not vote. So one half of the cluster can "
-    "have a majority. `-`: no such node.",
+    help="With node_majority and an even number of voters, this node does not vote. `-`: no such node.",
 )
 @changes
 def set_model(

@@ -270,7 +270,7 @@ def set_properties(
 @click.argument("name", metavar="RESOURCE")
 @ignore_locked
 @changes
-def online(session: Session, name: str, ignore_locked: bool) -> None:
+def start(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Start a resource, and keep it online.
 
     The resources that this resource depends on start, too. Other resources that should be offline stay offline. The
@@ -280,17 +280,17 @@ def online(session: Session, name: str, ignore_locked: bool) -> None:
 
     \b
     Example:
-      quorate resource online site --wait
+      quorate resource start site --wait
     """
-    changed = session.change("POST", "resources", name, "online", ignore_locked=ignore_locked)
-    session.finish(changed, "online", "is being brought online")
+    changed = session.change("POST", "resources", name, "start", ignore_locked=ignore_locked)
+    session.finish(changed, "online", "is starting")
 
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
 @ignore_locked
 @changes
-def offline(session: Session, name: str, ignore_locked: bool) -> None:
+def stop(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Stop a resource, and keep it offline.
 
     Resources that depend on this resource stop first, and start again when this resource is online again. Maintenance
@@ -298,10 +298,10 @@ def offline(session: Session, name: str, ignore_locked: bool) -> None:
 
     \b
     Example:
-      quorate resource offline site --wait
+      quorate resource stop site --wait
     """
-    changed = session.change("POST", "resources", name, "offline", ignore_locked=ignore_locked)
-    session.finish(changed, "offline", "is being taken offline")
+    changed = session.change("POST", "resources", name, "stop", ignore_locked=ignore_locked)
+    session.finish(changed, "offline", "is stopping")
 
 
 @resource.command()

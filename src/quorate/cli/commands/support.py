@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.session import Session, not_empty, reads
 from quorate.cli.terminal import say, say_progress
 
@@ -20,17 +21,23 @@ from quorate.cli.terminal import say, say_progress
     help="Write the archive to this new file, which ends in .tar.gz.",
 )
 @click.option(
-    "--hours", type=click.IntRange(1, 720), default=24, show_default=True, help="Collect the logs of so many hours."
+    "--since",
+    "since_s",
+    type=Amount("s", 30 * 86_400),
+    default="24h",
+    show_default=True,
+    help="Collect the logs of this time.",
 )
 @click.option(
-    "--limit-mb",
-    type=click.IntRange(1, 1000),
-    default=50,
+    "--max-size",
+    "limit_mb",
+    type=Amount("MiB", 1024, least=1),
+    default="50MiB",
     show_default=True,
-    help="Collect at most this many megabytes of compressed logs. The oldest lines are left out first.",
+    help="Collect at most this much of compressed logs. The oldest lines are left out first.",
 )
 @reads
-def support_bundle(session: Session, target: str | None, hours: int, limit_mb: int) -> None:
+def support_bundle(session: Session, target: str | None, since_s: int, limit_mb: int) -> None:
     r"""Collect logs, states and settings of all nodes in one archive.
 
     The archive also has a timeline with the lines of all nodes, corrected by the differences between their clocks.
@@ -38,7 +45,7 @@ def support_bundle(session: Session, target: str | None, hours: int, limit_mb: i
 
     \b
     Example:
-      quorate support-bundle --hours 2
+      quorate support-bundle --since 2h
     """
     from quorate.cli.support_archive import SupportArchive, now_s
     from quorate.model.problems import Refused, error
@@ -46,7 +53,7 @@ def support_bundle(session: Session, target: str | None, hours: int, limit_mb: i
     path = Path(target or f"quorate-support-{datetime.now().astimezone():%Y%m%d-%H%M%S}.tar.gz")
     if path.exists() or not path.absolute().parent.is_dir():
         raise Refused([error("support_target_unfit", where="to", path=path)])
-    archive = SupportArchive(session.cluster, limit_mb << 20, now_s() - hours * 3600, say_progress)
+    archive = SupportArchive(session.cluster, limit_mb << 20, now_s() - since_s, say_progress)
     archive.collect()
     try:
         archive.write(path)

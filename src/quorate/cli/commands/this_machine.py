@@ -211,13 +211,9 @@ def state(session: Session) -> None:
 
 
 @click.command()
-@click.option(
-    "--force",
-    is_flag=True,
-    help="Confirm that this machine should leave its cluster. Without --force, the command is refused.",
-)
+@click.option("--yes", is_flag=True, help="Confirm that this machine should leave its cluster. Required.")
 @local
-def cleanup(session: Session, force: bool) -> None:
+def cleanup(session: Session, yes: bool) -> None:
     r"""Remove this machine from a cluster that no longer exists.
 
     The node of this machine must be stopped. The files of the node are kept under another name. If the cluster still
@@ -225,12 +221,12 @@ def cleanup(session: Session, force: bool) -> None:
 
     \b
     Example:
-      quorate node cleanup --force
+      quorate node cleanup --yes
     """
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import blocked_unit_warnings, clean_up
 
-    kept = clean_up(FilePaths.from_environment(), force=force)
+    kept = clean_up(FilePaths.from_environment(), force=yes)
     warnings = blocked_unit_warnings(FilePaths.from_environment())
     if session.as_json:
         return session.print_json({"changed": kept is not None, "kept": str(kept or ""), "warnings": warnings})

@@ -49,7 +49,7 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
                 error(
                     "destruction_not_confirmed",
                     where="cluster",
-                    override="--force",
+                    override="--yes",
                     cluster=cluster.name,
                     nodes=counted(len(view.nodes), "node"),
                     groups=counted(len(view.groups), "group"),

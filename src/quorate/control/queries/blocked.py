@@ -1,4 +1,4 @@
-"""Find what the cluster deliberately does not do, for the problems that `cluster status` shows.
+"""Find what the cluster deliberately does not do, for the problems that `status` shows.
 
 Groups wait for a proof, resources do not stop, or the cluster has suspended failover. Each problem says what would end
 the wait.

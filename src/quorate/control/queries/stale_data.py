@@ -80,7 +80,7 @@ def remedy_for_silence(
     if not has_majority(voters, heard):
         return silence_text
     why = (
-        f"the database of {names(idle)} does not run, or has no majority. See the cause there: quorate cluster status. "
+        f"the database of {names(idle)} does not run, or has no majority. See the cause there: quorate status. "
         f"If it shows no cause, open TCP ports {ports} between the nodes"
     )
     return f"{why}. {silence_text[0].upper()}{silence_text[1:]}" if silence_text else why

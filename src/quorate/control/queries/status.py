@@ -1,4 +1,4 @@
-"""Show the state of the whole cluster (`cluster status`), with all present problems and with dangers for the future."""
+"""Show the state of the whole cluster (`status`), with all present problems and with dangers for the future."""
 
 from __future__ import annotations
 

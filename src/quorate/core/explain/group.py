@@ -161,7 +161,7 @@ def _obstacles(
     remedies: list[str] = []
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
     if not sentences and not wants_online(intent):
-        return ["the desired state of the group is offline"], [f"quorate group online {name!r}"]
+        return ["the desired state of the group is offline"], [f"quorate group start {name!r}"]
     for spec in members.values():
         for node, problem in failing_replicas(view, spec):
             sentences.append(
@@ -262,7 +262,7 @@ def _explain_hold(
     )
     sentences += [in_words(view, reason) for reason in assignment.reasons if reason.code in BY_SETTING]
     if any(reason.code in BY_SETTING for reason in assignment.reasons):
-        remedies.append(f"start the group: quorate group online {group.name!r}")
+        remedies.append(f"start the group: quorate group start {group.name!r}")
     else:
         remedies.append(
             "correct the reason for one node in the list; the group starts by itself when a node can take it"
@@ -308,12 +308,12 @@ def _explain_resource(
     """Return why a resource is not online, and what would help."""
     if not should_be_online(resource, view.intent(group.id)):
         return f"the desired state of resource {resource.name} is offline", (
-            f"quorate resource online {resource.name!r}",
+            f"quorate resource start {resource.name!r}",
         )
     sentence = _resource_words(view, resource.name, resource.id, group.id, state)
     if state is None:
         return sentence, ()
-    start = f"quorate group online {group.name!r}"
+    start = f"quorate group start {group.name!r}"
     steps: tuple[str, ...] = ()
     if state.flags.found and state.state == "cannot_anywhere":
         steps = (

@@ -69,7 +69,7 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
     elif not steps:
         steps.append(
             f"{with_kind(name)} runs but has not asked to be admitted; find the reason on {with_kind(name)}: "
-            "quorate cluster status"
+            "quorate status"
         )
     return tuple(steps)
 
@@ -164,9 +164,7 @@ def steps_to_restore_majority(view: ClusterView) -> str:
     """
     now = quorum_status(view)
     missing = sorted(now.voters - now.up - {QUORUM_VOTER})
-    steps = (
-        [f"start {_names(view, missing)}; on a node that already runs, see: quorate cluster status"] if missing else []
-    )
+    steps = [f"start {_names(view, missing)}; on a node that already runs, see: quorate status"] if missing else []
     if QUORUM_VOTER in now.voters - now.up:
         steps.append("bring the quorum storage back: quorate quorum show")
     return "; ".join(steps)

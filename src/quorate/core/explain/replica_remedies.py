@@ -49,7 +49,7 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
         steps.append(
             "if no node has the data any more, restore a backup into the data folder of one node, and begin again: "
-            f"quorate group offline {group.name!r} --wait, then quorate resource delete {found.spec.name!r} (all files "
+            f"quorate group stop {group.name!r} --wait, then quorate resource delete {found.spec.name!r} (all files "
             "stay), then create the resource again"
         )
     return steps
@@ -69,7 +69,7 @@ def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAns
         f"quorate node confirm-off {node_name(view, needed.node)}"
         for needed in missing_proofs_for_loss(view, group.id)
     ]
-    go_on = f"quorate group online {group.name!r} --accept-loss"
+    go_on = f"quorate group start {group.name!r} --accept-loss"
     return [*steps, f"or go on without the missing replicas, and lose the changes that only they have: {go_on}"]
 
 

@@ -116,7 +116,7 @@ def _why(
     if state is not None and state.flags.embedded:
         sentences.append(f"something inside the resource failed: {state.flags.embedded}")
     if not wanted:
-        remedies.append(f"quorate resource online {resource.name!r}")
+        remedies.append(f"quorate resource start {resource.name!r}")
     return sentences
 
 
@@ -169,7 +169,7 @@ def _waits(
         )
     if state is not None and state.exhausted:
         remedies.append(
-            f"correct the cause, then start it at once and reset its counts: quorate resource online {resource.name!r}"
+            f"correct the cause, then start it at once and reset its counts: quorate resource start {resource.name!r}"
         )
     return sentences
 

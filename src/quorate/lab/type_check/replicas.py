@@ -320,7 +320,7 @@ def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str])
     scenario.cli(1, "resource", "create", "address", "--group", GROUP, *address)
     loss = () if manifest.keeps_acknowledged_changes else ("--acceptable-loss", "any")
     scenario.cli(1, "resource", "create", "replicas", "--group", GROUP, "--type", manifest.name, *loss, *options)
-    scenario.cli(1, "group", "online", GROUP, "--wait", "--timeout-s", "50")  # it gives the reason before it is killed
+    scenario.cli(1, "group", "start", GROUP, "--wait", "--timeout", "50")  # it gives the reason before it is killed
 
 
 def let_fail(

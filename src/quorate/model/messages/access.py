@@ -107,7 +107,7 @@ PROBLEMS: Final[Messages] = {
         cause="The node has just started, or the database has no majority. Until the node has read the database, it "
         "knows neither the objects of the cluster nor the other nodes.",
         remedy="start the other nodes, because a majority of the voters must be up; then wait until "
-        "`quorate cluster status` answers",
+        "`quorate status` answers",
         status=503,
     ),
     "name_form": Message(
@@ -150,7 +150,7 @@ PROBLEMS: Final[Messages] = {
         "the replica of the cluster database on this node is not up to date",
         cause="The node could not receive the newest changes. A decision based on old data could be wrong, so nothing "
         "was changed.",
-        remedy="send the request to another node, or see `quorate cluster status` on this node",
+        remedy="send the request to another node, or see `quorate status` on this node",
     ),
     "secret_keys_unusable": Message(
         "the secret value cannot be encrypted: {why}",
@@ -172,7 +172,7 @@ PROBLEMS: Final[Messages] = {
     "store_alarm": Message(
         "the cluster database has the alarm {alarm}, so changes are not possible",
         cause="etcd, the database of the cluster, refuses all writes until the alarm is over.",
-        remedy="see `quorate cluster status` for the cause of the alarm; running groups are not affected",
+        remedy="see `quorate status` for the cause of the alarm; running groups are not affected",
     ),
     "store_full": Message(
         "the cluster database is full, so changes are not possible",
@@ -182,13 +182,13 @@ PROBLEMS: Final[Messages] = {
     "store_unavailable": Message(
         "the cluster database cannot be reached, so nothing was changed",
         cause="Without a majority of the voters, the database accepts no changes.",
-        remedy="repair the network, or start more nodes; `quorate cluster status` says what is missing. Only if too "
+        remedy="repair the network, or start more nodes; `quorate status` says what is missing. Only if too "
         "many nodes are lost for good, go on without them: quorate cluster start --force-quorum --without NODE",
     ),
     "store_with_damaged_member": Message(
         "a member of the cluster database is damaged, so changes are not possible",
         cause="The database compares the data of its members, and refuses all writes if these data differ.",
-        remedy="run `quorate cluster status`, which names the damaged member and the next step; running groups "
+        remedy="run `quorate status`, which names the damaged member and the next step; running groups "
         "are not affected",
     ),
     "token_ambiguous": Message(

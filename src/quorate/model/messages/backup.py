@@ -154,12 +154,12 @@ PROBLEMS: Final[Messages] = {
         "group {group} is offline after the restore",
         cause="A restore does not start the groups that it has changed, even if the restore itself took them offline. "
         "If the restore fails, other groups that it took offline can stay offline, too.",
-        remedy="check the group, then start it: quorate group online {group!q}",
+        remedy="check the group, then start it: quorate group start {group!q}",
     ),
     "history_damaged": Message(
         "the history of changes is damaged: {problem}",
         cause="A record in the cluster database cannot be read. The configuration itself can be undamaged.",
-        remedy="see which records are damaged: quorate cluster status. You can still restore a backup",
+        remedy="see which records are damaged: quorate status. You can still restore a backup",
     ),
     "history_forgotten": Message(
         "revision {revision} is too old: its part of the history was deleted",
@@ -233,7 +233,7 @@ PROBLEMS: Final[Messages] = {
     "restore_needs_group_offline": Message(
         "group {group} is not offline, but the restore must change it",
         cause="The group differs from the backup. A restore changes a group only while nothing of it runs.",
-        remedy="take the group offline first: quorate group offline {group!q} --wait",
+        remedy="take the group offline first: quorate group stop {group!q} --wait",
         status=409,
     ),
     "restore_unfinished": Message(

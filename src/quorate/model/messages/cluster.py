@@ -38,7 +38,7 @@ PROBLEMS: Final[Messages] = {
     "core_address_in_use": Message(
         "the cluster's own address cannot be removed in this way",
         cause="A resource of group {group} has the address, and clients may use it.",
-        remedy="take the group offline and delete it: quorate group offline {group!q} --wait; quorate group delete "
+        remedy="take the group offline and delete it: quorate group stop {group!q} --wait; quorate group delete "
         "{group!q} --force",
     ),
     "core_address_of_node": Message(
@@ -49,7 +49,7 @@ PROBLEMS: Final[Messages] = {
     "destruction_not_confirmed": Message(
         "the command deletes cluster {cluster} with {nodes} and {groups}; all groups are taken offline",
         cause="The cluster cannot be started again after the command, so the command must be confirmed.",
-        remedy="to delete the cluster, add --force; every machine keeps its files under another name",
+        remedy="to delete the cluster, add --yes; every machine keeps its files under another name",
         status=409,
     ),
     "failback_window_half": Message(
@@ -195,7 +195,7 @@ PROBLEMS: Final[Messages] = {
         "the new name is stored (5024); clients can use {names} within a few seconds",
         cause="The DNS names of the cluster follow its name. Clients that remember the former name cannot use it any "
         "more.",
-        remedy="if `quorate cluster status` reports that DNS refuses the new name, allow it on the DNS server",
+        remedy="if `quorate status` reports that DNS refuses the new name, allow it on the DNS server",
     ),
     "network_in_use": Message(
         "resource {resource} has its address on network {network}",
@@ -230,7 +230,7 @@ PROBLEMS: Final[Messages] = {
     "node_not_reached": Message(
         "{node!n} is down and does not know that the cluster is deleted",
         cause="When the machine starts, it looks for the other nodes, but does not find them.",
-        remedy="run on the machine of this node: quorate node cleanup --force",
+        remedy="run on the machine of this node: quorate node cleanup --yes",
     ),
     "node_of_former_release": Message(
         "{node!n} has release {release} ({version}), but another node already has release {newest}",
@@ -317,7 +317,7 @@ PROBLEMS: Final[Messages] = {
     "takeover_changes": Message(
         "the takeover of a lost node's groups then takes up to {new} s instead of {former} s",
         cause="Other nodes wait for the end of the lease of a lost node. The change stops and moves no group.",
-        remedy="see the timings in force: quorate cluster status",
+        remedy="see the timings in force: quorate status",
     ),
     "timings_impossible": Message(
         "profile {profile} does not allow a heartbeat every {heartbeat_ms} ms and a suspicion after {suspicion_ms} ms",

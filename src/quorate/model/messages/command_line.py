@@ -7,6 +7,21 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
+    "amount_form": Message(
+        "{option}: {value} is not a {kind}",
+        cause="A time or size is a number with a unit. A time without a unit means seconds.",
+        remedy="write for example {example}",
+    ),
+    "amount_range": Message(
+        "{option}: {value} is too small or too large",
+        cause="The option has a lower and an upper limit.",
+        remedy="choose a value between {least} and {most}",
+    ),
+    "amount_too_fine": Message(
+        "{option}: {value} is not a multiple of 1 {unit}",
+        cause="The cluster keeps this value as a whole number. A time without a unit means seconds.",
+        remedy="write a whole number with its unit, such as 2{unit}",
+    ),
     "argument_missing": Message(
         "{command} needs the argument {argument}",
         cause="The command cannot run without this argument.",
@@ -40,11 +55,6 @@ PROBLEMS: Final[Messages] = {
     "comparison_incomplete": Message(
         "the comparison is not complete: {gap}",
         cause="The history does not keep the values of a change that is too large, so differences can be missing.",
-    ),
-    "duration_form": Message(
-        "{value} is not a duration",
-        cause="A duration is a whole number with a unit: s, m, h or d. A number without a unit means seconds.",
-        remedy="write for example 90s, 30m, 4h or 2d",
     ),
     "force_quorum_missing": Message(
         "the option --force-quorum is missing",
@@ -138,7 +148,7 @@ PROBLEMS: Final[Messages] = {
     "terminal_needed": Message(
         "quorate top needs a terminal for its input and output",
         cause="The command draws on the whole screen and reads keys. Files, pipes and simple terminals cannot do this.",
-        remedy="to see the state of the cluster once, run quorate cluster status",
+        remedy="to see the state of the cluster once, run quorate status",
     ),
     "token_not_given_once": Message(
         "the command needs exactly one token",
@@ -185,7 +195,7 @@ PROBLEMS: Final[Messages] = {
     "upgrade_stopped": Message(
         "the upgrade has stopped at {node!n} after {seconds} s: {why}",
         cause="The next step would have cost the redundancy of the cluster, or the node did not come back.",
-        remedy="see the problems: quorate cluster status. Then give the same command again",
+        remedy="see the problems: quorate status. Then give the same command again",
     ),
     "support_target_unfit": Message(
         "{path} cannot be written as a new file",

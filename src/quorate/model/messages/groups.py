@@ -65,7 +65,7 @@ PROBLEMS: Final[Messages] = {
     "group_not_offline": Message(
         "group {group} is not completely offline (state: {state}, desired state: {desired_state})",
         cause="A group can be deleted only if it is offline and should stay offline.",
-        remedy="take the group offline first: quorate group offline {group!q} --wait",
+        remedy="take the group offline first: quorate group stop {group!q} --wait",
         status=409,
     ),
     "group_without_owner": Message(

@@ -242,7 +242,7 @@ PROBLEMS: Final[Messages] = {
     "import_proof_needed": Message(
         "Pacemaker did not fence, but some groups may wait for proof that a lost node is off",
         cause="Disks, virtual machines, and some units and agents can go on when the lease of their node is over.",
-        remedy="add fence devices or watchdogs. This command names the groups that need them: quorate cluster status",
+        remedy="add fence devices or watchdogs. This command names the groups that need them: quorate status",
     ),
     "import_property_missing": Message(
         "resource {name} needs the property {property}, which the file does not have",

@@ -109,7 +109,7 @@ PROBLEMS: Final[Messages] = {
     "lab_too_slow": Message(
         "this has not happened within {limit_s} s: {event}",
         cause="The demo or a benchmark waits for an effect of its last step. Perhaps the computer is too busy.",
-        remedy="see the state of the cluster: quorate lab exec 1 -- quorate cluster status",
+        remedy="see the state of the cluster: quorate lab exec 1 -- quorate status",
     ),
     "lab_without_namespaces": Message(
         "a lab without namespaces has no {missing}",

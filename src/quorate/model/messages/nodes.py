@@ -104,7 +104,7 @@ PROBLEMS: Final[Messages] = {
         "group {group} is on {node!n}, and no other node can take it: {reasons}",
         cause="A node can be drained or evicted only when its groups have left it.",
         remedy="{steps:start or resume a node that can run the group, or add a node to the possible owners of its "
-        "resources}; or take the group offline: quorate group offline {group!q}",
+        "resources}; or take the group offline: quorate group stop {group!q}",
         status=409,
     ),
     "group_stays_behind": Message(
@@ -139,7 +139,7 @@ PROBLEMS: Final[Messages] = {
         "the database member of {node!n} works, so it is not rebuilt",
         cause="While a member is rebuilt, the database has one vote less. Therefore only members that do not "
         "work are rebuilt.",
-        remedy="no action is needed; see quorate cluster status",
+        remedy="no action is needed; see quorate status",
         status=409,
     ),
     "member_without_vote": Message(
@@ -205,7 +205,7 @@ PROBLEMS: Final[Messages] = {
     "node_claimed_twice": Message(
         "two machines use the identity of {node!n}: one is a clone or an old copy of the other",
         cause="A virtual machine was cloned, or restored from a snapshot, while the original still runs.",
-        remedy="switch the copy off; to use the copy as a new node, run `quorate node cleanup --force` on it, "
+        remedy="switch the copy off; to use the copy as a new node, run `quorate node cleanup --yes` on it, "
         "then join the cluster",
     ),
     "node_down": Message(
@@ -318,7 +318,7 @@ PROBLEMS: Final[Messages] = {
         "the database member of {node!n} does not run: {why}",
         cause="The cluster was started without this node, from older data. The newest changes exist only on the "
         "disk of this node.",
-        remedy="first run `quorate cluster status` on {node!n}: it names a copy of the data that only this node has; "
+        remedy="first run `quorate status` on {node!n}: it names a copy of the data that only this node has; "
         "then rebuild the member (the old folder is kept): quorate node rebuild-member {node!q}",
     ),
     "store_member_fails": Message(

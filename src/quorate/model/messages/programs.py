@@ -95,7 +95,7 @@ PROBLEMS: Final[Messages] = {
         "this node cannot reach the database of {node!n} (TCP port {client_port}), although {node!n} runs",
         cause="The heartbeats of the other node arrive, but its database member does not answer. Often a firewall "
         "blocks TCP.",
-        remedy="first see what quorate cluster status on {node!n} reports, for example another program on its ports; "
+        remedy="first see what quorate status on {node!n} reports, for example another program on its ports; "
         "otherwise open TCP ports {client_port} and {peer_port} between all nodes, and check the firewall of {node!n}",
     ),
     "store_no_space": Message(

@@ -115,13 +115,13 @@ PROBLEMS: Final[Messages] = {
         "(state: {state}, desired state: {desired_state})",
         cause="Resources that are connected by dependencies or by the start order move together. All of them must be "
         "offline.",
-        remedy="take the resource offline first: quorate resource offline {resource!q} --wait",
+        remedy="take the resource offline first: quorate resource stop {resource!q} --wait",
         status=409,
     ),
     "new_dependency_offline": Message(
         "resource {resource} is online, but its new dependency is not: {dependency}",
         cause="A resource can be online only if everything that it depends on is online.",
-        remedy="bring the dependency online first, or take the resource offline: quorate resource offline {resource!q}",
+        remedy="bring the dependency online first, or take the resource offline: quorate resource stop {resource!q}",
         status=409,
     ),
     "address_of_node": Message(
@@ -209,7 +209,7 @@ PROBLEMS: Final[Messages] = {
     "resource_not_offline": Message(
         "resource {resource} is not offline (state: {state}, desired state: {desired_state})",
         cause="A resource can be deleted only if it is offline and should stay offline.",
-        remedy="take the resource offline first: quorate resource offline {resource!q} --wait",
+        remedy="take the resource offline first: quorate resource stop {resource!q} --wait",
         status=409,
     ),
     "resource_not_online": Message(
@@ -268,8 +268,8 @@ PROBLEMS: Final[Messages] = {
     "takes_effect_at_next_online": Message(
         "the change is stored; resource {resource} uses the new values when it next comes online: {properties}",
         cause="The resource runs on with the former values, so that the change does not interrupt it.",
-        remedy="to use the new values now: quorate resource offline {resource!q} --wait && quorate resource "
-        "online {resource!q}",
+        remedy="to use the new values now: quorate resource stop {resource!q} --wait && quorate resource "
+        "start {resource!q}",
     ),
     "type_not_installed": Message(
         "resource {resource} has the type {type}, which is not installed on this node",

@@ -17,7 +17,7 @@ PROBLEMS: Final[Messages] = {
         "this machine is already {node!n} of cluster {cluster}",
         cause="A machine belongs to one cluster at most.",
         remedy="start the node: systemctl start quorate. Or, to join another cluster, first: quorate node evict "
-        "{node!q} (if its cluster no longer exists: quorate node cleanup --force)",
+        "{node!q} (if its cluster no longer exists: quorate node cleanup --yes)",
     ),
     "certificate_damaged": Message(
         "{file} and {key} cannot be used together: {problem}",
@@ -38,14 +38,14 @@ PROBLEMS: Final[Messages] = {
     "cleanup_not_confirmed": Message(
         "this machine is {node!n} of cluster {cluster}; after the cleanup it belongs to no cluster",
         cause="A cleanup needs a confirmation, because the node cannot start again afterwards.",
-        remedy="to confirm the cleanup, add --force; the files are kept under another name. If the cluster still "
+        remedy="to confirm the cleanup, add --yes; the files are kept under another name. If the cluster still "
         "exists, evict the node there: quorate node evict {node!q}",
     ),
     "cleanup_of_unknown_node": Message(
         "this machine has the files of an unknown node; after the cleanup it belongs to no cluster",
         cause="The file with the name of the node is missing or damaged. A cleanup needs a confirmation, because the "
         "files may still be needed.",
-        remedy="to confirm the cleanup, add --force; the files are kept under another name. If the cluster still "
+        remedy="to confirm the cleanup, add --yes; the files are kept under another name. If the cluster still "
         "exists, evict the node there: quorate node evict NODE",
     ),
     "fabric_contradiction": Message(
@@ -125,7 +125,7 @@ PROBLEMS: Final[Messages] = {
     "node_partly_installed": Message(
         "folder {folder} cannot be used: {problem}; this machine is only partly set up",
         cause="The disk failed when the last file was written, and the change could not be undone.",
-        remedy="check that the disk is writable; then run quorate node cleanup --force, and run this command again",
+        remedy="check that the disk is writable; then run quorate node cleanup --yes, and run this command again",
     ),
     "node_runs": Message(
         "the cluster service of this machine is running",

@@ -1,4 +1,4 @@
-"""Messages that `quorate cluster status` and other reports show about the state of the cluster."""
+"""Messages that `quorate status` and other reports show about the state of the cluster."""
 
 from __future__ import annotations
 
@@ -43,8 +43,8 @@ PROBLEMS: Final[Messages] = {
         "something inside resource {resource} failed: {detail}",
         cause="For example, a program inside a virtual machine has failed. The resource itself still works, and its "
         "settings do not restart it after such a failure.",
-        remedy="repair what failed; the message then disappears. Or restart the resource: quorate resource offline "
-        "{resource!q} --wait, then quorate resource online {resource!q}",
+        remedy="repair what failed; the message then disappears. Or restart the resource: quorate resource stop "
+        "{resource!q} --wait, then quorate resource start {resource!q}",
     ),
     "eviction_waits_for_group": Message(
         "{node!n} cannot be evicted yet: no other node can take group {group}",
@@ -237,7 +237,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} sends heartbeats, but does not take part in the cluster",
         cause="The node runs, but has not asked to be admitted. It does not reach the database, or its version of "
         "Quorate is too old.",
-        remedy="{steps:find the reason on the node: quorate cluster status}",
+        remedy="{steps:find the reason on the node: quorate status}",
     ),
     "type_versions_differ": Message(
         "the nodes have different versions of the resource type {type}: {versions}",
@@ -292,7 +292,7 @@ PROBLEMS: Final[Messages] = {
         "{detail}",
         cause="The property critical of the resource is off. If the property were on, the whole group would fail over.",
         remedy="see why the resource failed: quorate resource show {resource!q}. Then start the resource again: "
-        "quorate resource online {resource!q}",
+        "quorate resource start {resource!q}",
     ),
     "resource_on_probation": Message(
         "resource {resource} failed and has no restarts left. It is on probation, so its configuration may be wrong: "
@@ -300,7 +300,7 @@ PROBLEMS: Final[Messages] = {
         cause="The resource has never been online with its present configuration. So the configuration is probably "
         "wrong, and its failure moves no resource that works.",
         remedy="see why the resource failed: quorate resource show {resource!q}. Correct its configuration, then start "
-        "the resource again: quorate resource online {resource!q}. Or move the group to another node",
+        "the resource again: quorate resource start {resource!q}. Or move the group to another node",
     ),
     "resource_found_elsewhere": Message(
         "resource {resource} should not run on {node}, but {found:RESULT}",

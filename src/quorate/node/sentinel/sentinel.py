@@ -525,7 +525,7 @@ class Sentinel:
                     f"{archive_state(self.file_paths, self._archive_suffix)}"
                 )
             except OSError as problem:
-                log(f"{self.file_paths.state} cannot be renamed: {problem}; run quorate node cleanup --force")
+                log(f"{self.file_paths.state} cannot be renamed: {problem}; run quorate node cleanup --yes")
 
 
 def _read_options(file_paths: FilePaths) -> dict[str, object]:

@@ -85,7 +85,7 @@ class OwnEviction:
                 "part",
                 code="node_not_listed",
                 remedy="the database may be an old copy; to use this machine again: stop the node, then quorate "
-                "node cleanup --force",
+                "node cleanup --yes",
             )
 
     def evicted(self, record: EvictedNode) -> None:

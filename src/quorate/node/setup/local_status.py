@@ -111,9 +111,9 @@ def clean_up(file_paths: FilePaths, *, force: bool) -> Path | None:
         return None
     if not force:
         if not state.number:
-            raise Refused([error("cleanup_of_unknown_node", where=where, override="--force")])
+            raise Refused([error("cleanup_of_unknown_node", where=where, override="--yes")])
         node, cluster = state.node, state.cluster
-        raise Refused([error("cleanup_not_confirmed", where=where, override="--force", node=node, cluster=cluster)])
+        raise Refused([error("cleanup_not_confirmed", where=where, override="--yes", node=node, cluster=cluster)])
     try:
         return archive_state(file_paths, f"node-{state.number}" if state.number else "unknown")
     except OSError as problem:

@@ -12,8 +12,8 @@ from quorate.schema.objects import ClusterStatus
 from quorate.schema.properties import PropertyView
 
 WORDS: Final = {
-    **{(kind, "start"): "online" for kind in ("groups", "resources")},
-    **{(kind, "stop"): "offline" for kind in ("groups", "resources")},
+    **{(kind, "online"): "start" for kind in ("groups", "resources")},
+    **{(kind, "offline"): "stop" for kind in ("groups", "resources")},
     ("groups", "delete"): "destroy",
     ("nodes", "remove"): "evict",
     ("nodes", "delete"): "evict",

@@ -212,7 +212,7 @@ def changes_of(answers: Answers) -> tuple[ChangeRequest, ...]:
     changes = [ChangeRequest(path="/v1/groups", body=with_all_fields(group))]
     changes += [ChangeRequest(path="/v1/resources", body=with_all_fields(one)) for one in resources]
     if resources and answers.get("start", "yes") == "yes":
-        changes.append(ChangeRequest(path=f"/v1/groups/{quote(name, safe='')}/online"))
+        changes.append(ChangeRequest(path=f"/v1/groups/{quote(name, safe='')}/start"))
     return tuple(changes)
 
 
@@ -232,7 +232,7 @@ def commands_of(answers: Answers) -> tuple[str, ...]:
             *(word for node in one.possible_owners for word in ("--possible-owner", node)),
         ))  # fmt: skip
     if resources and answers.get("start", "yes") == "yes":
-        lines.append(("quorate", "group", "online", name, "--wait"))
+        lines.append(("quorate", "group", "start", name, "--wait"))
     return tuple(shlex.join(line) for line in lines)
 
 

@@ -1,0 +1,36 @@
+"""The type of all options that take a time or a size."""
+
+from __future__ import annotations
+
+import click
+
+from quorate.model.amounts import amount_text, example_of, read_amount
+from quorate.runtime.overriding import override
+
+
+class Amount(click.ParamType[float]):
+    """A time or a size, which the command gets in `unit`. A time without a unit means seconds."""
+
+    def __init__(self, unit: str, most: float = 1 << 32, *, least: float = 0, is_whole: bool = True) -> None:
+        self._unit, self._least, self._most, self._is_whole = unit, least, most, is_whole
+        self._is_time = example_of(unit) == example_of("s")
+        self.name = "time" if self._is_time else "size"
+
+    @override
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        """Return the amount in the unit of this type. Raise Refused."""
+        if isinstance(value, int | float):
+            return value
+        from quorate.model.problems import Refused, error, quoted
+
+        del ctx
+        unit, found = self._unit, read_amount(str(value), self._unit, bare="s" if self._is_time else "")
+        given = {"option": param.opts[0] if param else "", "value": quoted(str(value))}
+        if found is None:
+            raise Refused([error("amount_form", **given, kind=self.name, example=example_of(unit))])
+        if not self._least <= found <= self._most:
+            low, high = amount_text(self._least, unit), amount_text(self._most, unit)
+            raise Refused([error("amount_range", **given, least=low, most=high)])
+        if self._is_whole and not isinstance(found, int):
+            raise Refused([error("amount_too_fine", **given, unit=unit)])
+        return found

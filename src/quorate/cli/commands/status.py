@@ -1,0 +1,60 @@
+"""The command `quorate status`."""
+
+from __future__ import annotations
+
+import sys
+
+import click
+
+from quorate.cli.session import Session, reads
+from quorate.cli.terminal import say
+
+
+@click.command()
+@click.option(
+    "--check",
+    is_flag=True,
+    help="For monitoring: print one line, and exit with 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN), as a "
+    "plugin of Nagios does.",
+)
+@reads
+def status(session: Session, check: bool) -> None:
+    r"""Show the problems, nodes and groups of the cluster.
+
+    \b
+    Examples:
+      quorate status
+      quorate status --check
+    """
+    from quorate.schema.objects import ClusterStatus
+
+    session.warns_if_outdated = False  # the status lists this problem itself
+    if not check:
+        return session.show(session.fetch(ClusterStatus, "cluster"))
+    code, summary = _health(session)
+    word = ("OK", "WARNING", "CRITICAL", "UNKNOWN")[code]
+    if session.as_json:
+        session.print_json({"state": word, "summary": summary})
+    else:
+        say(f"QUORATE {word} - {summary}")
+    sys.exit(code)
+
+
+def _health(session: Session) -> tuple[int, str]:
+    """Return the exit status for monitoring, and its reason."""
+    from quorate.cli.failures import problems_of
+    from quorate.model.problems import Severity
+    from quorate.schema.objects import ClusterStatus
+
+    try:
+        found = session.fetch(ClusterStatus, "cluster")
+    except Exception as failure:
+        if (known := problems_of(failure)) is None:
+            raise
+        return 3, known[0][0].what
+    errors = [one for one in found.problems if one.severity is Severity.ERROR]
+    if worst := errors or found.problems:
+        more = f" (and {len(found.problems) - 1} more)" if len(found.problems) > 1 else ""
+        return 2 if errors else 1, worst[0].what + more
+    up, online = sum(one.state == "up" for one in found.nodes), sum(one.state == "online" for one in found.groups)
+    return 0, f"{up} of {len(found.nodes)} nodes up, {online} of {len(found.groups)} groups online"

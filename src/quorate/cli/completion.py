@@ -1,0 +1,60 @@
+"""Let the shell complete the names of nodes, groups and other objects. The cluster is asked for them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from quorate.runtime.overriding import override
+
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
+LISTS: Final = {
+    "NODE": "nodes",
+    "GROUP": "groups",
+    "RESOURCE": "resources",
+    "OTHER": "resources",
+    "NETWORK": "networks",
+    "TYPE": "resource-types",
+    "DEVICE": "fence-devices",
+    "RECEIVER": "alert-receivers",
+}
+"""For each kind of name in the help texts: the path after `/v1` that lists the objects."""
+
+
+class ObjectName(click.types.StringParamType):
+    """The name of an existing object."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+
+    @override
+    def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+        """Return the names that begin with `incomplete`; none if no node answers."""
+        from click.shell_completion import CompletionItem
+
+        from quorate.cli.session import Session
+        from quorate.client.errors import CallFailed
+        from quorate.model.problems import Refused
+        from quorate.schema.names import Names
+
+        del param
+        session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
+        try:
+            names = session.fetch(Names, self._path).all()
+        except (CallFailed, Refused):
+            return []
+        finally:
+            session.close()
+        return [CompletionItem(name) for name in names if name.casefold().startswith(incomplete.casefold())]
+
+
+def complete_names(command: click.Command) -> None:
+    """Complete each argument and option that the help calls NODE, GROUP and so on, unless it names a new object."""
+    for parameter in command.params:
+        path = LISTS.get((parameter.metavar or "").strip("[]."))
+        is_new = command.name in {"create", "add"} and isinstance(parameter, click.Argument)
+        if path and parameter.type is click.STRING and not is_new:
+            parameter.type = ObjectName(path)

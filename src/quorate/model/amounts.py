@@ -1,0 +1,44 @@
+"""Read and write times and sizes as people do: `5s`, `15min`, `2GiB`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Final
+
+_TIMES: Final = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000, "ms": 1}
+_SIZES: Final = {"TiB": 1 << 40, "GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "bytes": 1}
+_OTHER_NAMES: Final = {"m": "min", "B": "bytes", **{name[0] + end: name for name in _SIZES for end in ("", "B")}}
+"""`2G` and `2GB` mean 2 GiB, as in the settings of PostgreSQL."""
+_AMOUNT: Final = re.compile(r"([0-9]{1,15}(?:\.[0-9]{1,9})?) ?([A-Za-z]*)")
+
+
+def _scale(unit: str) -> Mapping[str, int]:
+    return _TIMES if unit in _TIMES else _SIZES if unit in _SIZES else {}
+
+
+def example_of(unit: str) -> str:
+    """Return an example of an amount in this unit; empty if it is neither a time nor a size."""
+    return "90s, 15min or 2h" if unit in _TIMES else "500MiB or 2GiB" if unit in _SIZES else ""
+
+
+def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
+    """Return a time or size in `unit`, as a whole number if possible. Return None if the text is none.
+
+    A number without a unit has the unit `bare`, or else `unit`.
+    """
+    found, scale = _AMOUNT.fullmatch(text.strip()), _scale(unit)
+    if found is None or (given := _OTHER_NAMES.get(found[2], found[2]) or bare or unit) not in scale:
+        return None
+    amount = Decimal(found[1]) * scale[given] / scale[unit]
+    return int(amount) if amount == int(amount) else float(amount)
+
+
+def amount_text(amount: float, unit: str) -> str:
+    """Return an amount in the largest unit that keeps it exact, such as `1 h` for 3,600,000 ms."""
+    scale = _scale(unit)
+    for name, size in scale.items():
+        if amount and not amount * scale[unit] % size:
+            return f"{amount * scale[unit] // size:.0f} {name}"
+    return f"{amount:.15g} {unit}".rstrip()

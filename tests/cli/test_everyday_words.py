@@ -1,0 +1,113 @@
+"""The words that administrators type: times and sizes, verbs of other programs, completion, and a check for Nagios."""
+
+from __future__ import annotations
+
+import pytest
+from click.testing import CliRunner
+from command_tree import COMMANDS
+from in_memory.command_line import CommandLine
+
+from quorate.cli.main import main
+from quorate.cli.suggestions import ELSEWHERE
+from quorate.model.amounts import amount_text, read_amount
+
+
+@pytest.mark.parametrize(
+    ("text", "unit", "amount"),
+    [
+        ("5s", "ms", 5000),
+        ("1.5 h", "s", 5400),
+        ("15m", "ms", 900_000),
+        ("250", "ms", 250),
+        ("1500ms", "s", 1.5),
+        ("2GiB", "MiB", 2048),
+        ("2G", "bytes", 1 << 31),
+        *((text, "ms", None) for text in ("", "s", "-1s", "5 seconds", "2GiB", "1e3s", "٣s")),
+        ("5s", "bits", None),
+    ],
+)
+def test_times_and_sizes_are_read_with_their_units(text: str, unit: str, amount: float | None) -> None:
+    assert read_amount(text, unit) == amount
+
+
+@pytest.mark.parametrize(
+    ("amount", "unit", "text"),
+    [
+        (3_600_000, "ms", "1 h"),
+        (1400, "ms", "1400 ms"),
+        (0, "s", "0 s"),
+        (2048, "MiB", "2 GiB"),
+        (24, "bits", "24 bits"),
+    ],
+)
+def test_amount_is_shown_in_the_largest_unit_that_keeps_it_exact(amount: int, unit: str, text: str) -> None:
+    assert amount_text(amount, unit) == text
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("node remove n2", "node evict"),
+        ("node standby n2", "node drain"),
+        ("resource enable web", "resource start"),
+        ("resource cleanup web", "resource start"),
+        ("resource move web", "group move GROUP --to NODE"),
+        ("group online web", "group start"),
+        ("group rm web", "group delete"),
+        ("token remove 1", "token revoke"),
+        ("cluster" + " status", "status"),
+        ("cluster setup", "cluster create"),
+        ("stop web", "group stop GROUP"),
+        ("stonith", "fence list"),
+    ],
+)
+def test_verb_of_another_program_gets_the_right_command_as_a_suggestion(typed: str, meant: str) -> None:
+    assert f"did you mean quorate {meant}?" in CliRunner().invoke(main, typed.split(), prog_name="quorate").stderr
+
+
+def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> None:
+    assert not ELSEWHERE.keys() & COMMANDS.keys()
+    for meant in ELSEWHERE.values():
+        assert (
+            " ".join(word for word in meant.split() if word.replace("-", "").islower() and word[0] != "-") in COMMANDS
+        )
+
+
+@pytest.mark.parametrize("path", sorted(COMMANDS))
+def test_no_help_is_longer_than_50_lines(path: str) -> None:
+    shown = CliRunner().invoke(main, [*path.split(), "--help"], terminal_width=78).output
+    assert len(shown.splitlines()) <= 50
+
+
+def test_no_option_has_a_unit_in_its_name() -> None:
+    """Options take `5s` or `2GiB`, through `cli.amounts.Amount`."""
+    shown = (one for command in COMMANDS.values() for one in command.params if not getattr(one, "hidden", False))
+    assert [name for one in shown for name in one.opts if name.endswith(("-s", "-ms", "-mb", "-hours", "-days"))] == []
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("group move ", ["web", "wiki"]),
+        ("group move WE", ["web"]),
+        ("group move web --to ", ["node1", "node2", "node3"]),
+        ("explain node node2", ["node2"]),
+        ("type show ip", ["ip_address"]),
+        ("fence test ", []),
+        ("group create w", []),
+    ],
+)
+def test_shell_completes_the_names_of_objects(line: CommandLine, typed: str, offered: list[str]) -> None:
+    for group in ("web", "wiki"):
+        line.run("group", "create", group)
+    words = {"COMP_WORDS": f"quorate {typed}", "COMP_CWORD": str(typed.count(" ") + 1)}
+    environment = {"QUORATE_ROOT": str(line.root), "_QUORATE_COMPLETE": "bash_complete", **words}
+    shown = CliRunner().invoke(main, env=environment, prog_name="quorate").output
+    assert [entry.removeprefix("plain,") for entry in shown.split()] == offered
+
+
+def test_check_of_the_status_has_the_exit_statuses_of_a_plugin_of_nagios(line: CommandLine) -> None:
+    assert line.run("status", "--check") == "QUORATE OK - 3 of 3 nodes up, 0 of 0 groups online\n"
+    line.run("node", "maintenance", "node2", "--reason", "a new cable")
+    assert line.run("status", "--check", status=1).startswith("QUORATE WARNING - node2 is in maintenance")
+    assert line.run("status", "--check", "--endpoint", "unix:/none", status=3).startswith("QUORATE UNKNOWN - no ")
