@@ -25,6 +25,7 @@ OTHERWISE = {
     "cluster create", "cluster start", "node join", "node run", "node cleanup", "node state", "cluster show-copy",
     "witness join", "witness leave", "witness list", "witness serve",
     "cluster restore",  # has a preview of its own: what would be added, changed and removed
+    "node fence",  # shows the forecast for the loss of the node
     "token create",  # only creates a token
 }  # fmt: skip
 """Commands that need no such preview. Most of them create a cluster, or concern only this machine."""
@@ -71,6 +72,9 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "group destroy idle": (),
     "group maintenance web --reason work": (),
     "group move web --to node2": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come"),
+    "group restart web": ("site, addr go offline on node1", "addr, site come online on node1"),
+    "resource restart addr": ("site, addr go offline on node1", "addr, site come online on node1"),
+    "add more --program /bin/true user=root": ("server comes online",),
     "group stop web": ("group web: site, addr go offline on node1",),
     "group start idle": ("group idle: one, two come online on node1",),
     "group start idle --to node2": ("group idle moves from node1 to node2", "one, two come online on node2"),

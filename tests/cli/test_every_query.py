@@ -38,6 +38,7 @@ QUERIES: Final = {
     "alert test": ("ops", "ops"),
     "availability": ("", "web"),
     "cluster certificate": ("", "none, because the cluster has no address of its own"),
+    "logs": ("site", "has not logged anything"),
     "status": ("", "alpha"),
     "console": ("", "/sign-in?code="),
     "drill list": ("", "succeeded"),

@@ -21,11 +21,11 @@ CODES = {
     "group stop web --timeout 2h": "amount_range",
     "cluster start": "force_quorum_missing",
     "group destroy web": "group_deletion_not_confirmed",
-    "cluster create --name a --node-name n --network a=1 --network a=2": "name_given_twice",
+    "cluster create a --node-name n --network a=1 --network a=2": "name_given_twice",
     "set priority=1": "no_object_given",
-    "cluster create --name a --node-name n --port api=x": "number_form",
+    "cluster create a --node-name n --port api=x": "number_form",
     "set group/web": "object_without_values",
-    "node join -": "option_missing",
+    "resource create site": "option_missing",
     "token create --nope": "option_unknown",
     "resource copy a b --call x": "pair_form",
     "fence create pdu --agent a --secret-file a=/dev/null": "secret_file_empty",
@@ -86,7 +86,7 @@ def test_misspelt_command_or_option_is_answered_with_the_most_similar_name() -> 
 
 
 def test_all_wrong_pairs_of_an_option_are_reported_at_once() -> None:
-    words = ("cluster", "create", "--name", "a", "--node-name", "n", "--port", "x", "--port", "y")
+    words = ("cluster", "create", "a", "--node-name", "n", "--port", "x", "--port", "y")
     assert CliRunner().invoke(main, words).stderr.count("[pair_form]") == 2
 
 

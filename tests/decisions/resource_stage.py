@@ -168,6 +168,11 @@ class ResourceStage(Stage):
         self.intent = replace(self.intent, fail={**self.intent.fail, name: request})
         return self.settle()
 
+    def asks_to_restart(self, name: str) -> Iterable[str]:
+        request = FailRequest(id=f"request {self.now}", number=self.assignment.number, is_restart=True)
+        self.intent = replace(self.intent, fail={**self.intent.fail, name: request})
+        return self.settle()
+
     def inside(self, name: str, what: str) -> Iterable[str]:
         """`fails`, or `works`: the resource type clears the failure."""
         run = self.run.resources[name]
@@ -323,6 +328,7 @@ class ResourceStage(Stage):
         Verb("the service restarts", service_restarts),
         Verb("somebody asks for counts", counts),
         Verb("somebody asks to fail {name}", asks_to_fail),
+        Verb("somebody asks to restart {name}", asks_to_restart),
         Verb("something inside {name} {what}", inside),
         Verb("the check of {name} {what...}", check),
         Verb("maintenance of {name...} {what}", maintenance),

@@ -17,7 +17,7 @@ LIMITS: Final = (
     "api.handlers.can_run_handlers.OTHERS_LIMIT_S",
     "api.listeners.identity.UNIDENTIFIED_LIMIT_S",
     "api.listeners.unidentified_connections.HANDSHAKE_LIMIT_S",
-    "cli.commands.resource.NODES_LIMIT_S",
+    "cli.node_checks.NODES_LIMIT_S",
     "client.connection.FIRST_ANSWER_LIMIT_S",
     "client.first_request.CONNECT_LIMIT_S",
     "client.joining.CONNECT_LIMIT_S",

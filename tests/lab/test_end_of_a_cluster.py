@@ -89,9 +89,7 @@ def test_cluster_destroy_leaves_every_machine_without_a_cluster(lab: Lab) -> Non
 @pytest.mark.conformance("CF-19")
 def test_cleanup_turns_a_stopped_node_into_a_machine_without_a_cluster(lab: Lab) -> None:
     address = f"a={lab.machine(1).loopback_address}/8"
-    quorate_output(
-        lab, 1, "cluster", "create", "--name", "new", "--node-name", "n1", "--no-fabric", "--network", address
-    )
+    quorate_output(lab, 1, "cluster", "create", "new", "--node-name", "n1", "--no-fabric", "--network", address)
     assert values(lab) == [3, 1]
     refused = quorate(lab, 1, "node", "cleanup")
     assert refused.returncode == 2

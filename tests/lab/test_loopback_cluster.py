@@ -297,7 +297,7 @@ def test_machine_that_is_already_a_node_cannot_join_or_create_a_cluster(lab: Lab
     token = quorate_output(lab, 1, "token", "create", "--quiet").split()[-1]
     for words in (
         ("node", "join", token, "--node-name", "node3", "--network", f"a={lab.plan.block}.2/8"),
-        ("cluster", "create", "--name", "other", "--node-name", "node3", "--network", f"a={lab.plan.block}.2/8"),
+        ("cluster", "create", "other", "--node-name", "node3", "--network", f"a={lab.plan.block}.2/8"),
     ):
         refused = quorate(lab, 2, *words)
         assert refused.returncode == 2

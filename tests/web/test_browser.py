@@ -307,7 +307,7 @@ async def test_open_page_follows_the_cluster_but_keeps_what_somebody_types(windo
     await page.get_by_label("Name").fill("shop")
     await page.get_by_label("Command").fill("/bin/sleep 9")
     await make_group(window.world, "third")
-    await expect(page.locator("aside")).to_contain_text("shop-server")
+    await expect(page.locator("aside")).to_contain_text("quorate add shop")
     await page.get_by_label("User").focus()
     await expect(page.get_by_label("Name")).to_have_value("shop")
     assert not window.messages

@@ -25,9 +25,9 @@ from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.workload import ResourceFact, ResourceFlags
 from quorate.node.config.paths import FilePaths
+from quorate.output.service_templates import TEMPLATES, resources_of
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.schema.tokens import TokenRequest
-from quorate.web.pages.make_service import TEMPLATES
 from quorate.web.signing_in import COOKIE
 
 __all__ = ["browser"]
@@ -172,7 +172,7 @@ async def test_assistant_makes_a_service_and_keeps_all_answers(browser: Browser)
     excluded = await browser.http.post("/make/service", data={**answers, **nobody, "step": "4"}, headers=OWN)
     assert "No node may run the service" in excluded.text
     last = await browser.http.post("/make/service", data={**answers, "step": "4"}, headers=OWN)
-    assert "quorate group create shop --preferred node2" in last.text
+    assert "quorate add shop --program" in last.text
     hidden = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', last.text.partition("<dialog")[2]))
     assert answers.items() <= hidden.items()
     back = await browser.http.post("/make/service", data={**hidden, "back_to": "2"}, headers=OWN)
@@ -181,9 +181,9 @@ async def test_assistant_makes_a_service_and_keeps_all_answers(browser: Browser)
     assert done.status_code == 303, done.text.partition("<dialog")[2]
     view = browser.world.view
     made = {known.record.name: known.record for known in view.resources.values() if known.record.name != "site"}
-    assert made.keys() == {"shop-address", "shop-server"}
-    assert made["shop-server"].possible_owners == (2, 3)
-    assert view.intent(made["shop-server"].group).persistent_state
+    assert made.keys() == {"address", "server"}
+    assert made["server"].possible_owners == (2, 3)
+    assert view.intent(made["server"].group).persistent_state
 
 
 async def test_assistant_says_which_nodes_lack_something_and_excludes_them(browser: Browser, tmp_path: Path) -> None:
@@ -225,7 +225,7 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
     assert 'value="/opt/shop"' in excluded, "all answers are kept"
     assert "not on node2" not in excluded
     hidden = dict(re.findall(r'type="hidden" name="(node:[^"]+)" value="([^"]*)"', excluded))
-    assert "--possible-owner node1 --possible-owner node3" in await send(**hidden, step="4", name="shop")
+    assert "--possible-owner node1,node3" in await send(**hidden, step="4", name="shop")
     await server.stop()
     replica.cancel()
 
@@ -257,7 +257,7 @@ async def test_token_for_a_new_node_is_shown_once(browser: Browser) -> None:
     own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/node")).text)
     assert own_text is not None
     made = await browser.http.post("/make/node", data={"own_text": own_text[1]}, headers=OWN)
-    assert "sudo quorate node join - --node-name NAME" in made.text
+    assert "sudo quorate node join - " in made.text
     assert "Token: </span>" in made.text
     assert "Token: </span>" not in (await browser.http.get("/make/node")).text
 
@@ -505,7 +505,7 @@ async def test_commands_have_the_reason_and_the_history_of_a_resource_has_change
     hidden = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', last.text.partition("<dialog")[2]))
     made = await browser.http.post("/make/service", data={**hidden, "start": "no", "do": "it"}, headers=OWN)
     assert made.status_code == 303, made.text.partition("<dialog")[2]
-    assert "No changes are recorded" not in (await browser.http.get("/resources/shop-server")).text
+    assert "No changes are recorded" not in (await browser.http.get("/resources/server")).text
 
 
 async def confirm(browser: Browser, path: str) -> None:
@@ -535,6 +535,9 @@ async def test_dialogs_end_a_drill_a_receiver_a_token_and_a_session(browser: Bro
 
 def test_assistant_lets_a_unit_depend_on_its_disk_and_its_address() -> None:
     answers = {"name": "db", "type": "nginx", "address": "192.0.2.7/24", "device": "/dev/sdb", "mount_point": "/srv"}
-    made = {one.key: [(new.type, new.depends_on) for new in one.resources(answers)] for one in TEMPLATES}
-    assert made["unit"] == [("ip_address", ""), ("systemd:nginx", "[db-address]")]
-    assert made["disk"] == [("file_system", ""), ("ip_address", ""), ("systemd:nginx", "[db-disk] and [db-address]")]
+    made = {
+        one.key: [(new.type, new.depends_on) for new in resources_of({**answers, "template": one.key})]
+        for one in TEMPLATES
+    }
+    assert made["unit"] == [("ip_address", ""), ("systemd:nginx", "[address]")]
+    assert made["disk"] == [("file_system", ""), ("ip_address", ""), ("systemd:nginx", "[disk] and [address]")]

@@ -56,6 +56,7 @@ from quorate.control.groups import (
     move,
     move_resource,
     resource,
+    restart,
 )
 from quorate.control.history import incident_notes, past_changes
 from quorate.control.nodes import drills, join_tokens, operations, rebuild_member, upgrade_node
@@ -244,6 +245,7 @@ _SINGLE_ROUTES: Final = (
     ),
     _operator_route("/v1/nodes/{name}/clear-quarantine", change_by(clear_quarantine)),
     _operator_route("/v1/nodes/{name}/confirm-off", node_handlers.confirm_off),
+    _administrator_route("POST", "/v1/nodes/{name}/fence", node_handlers.fence_node),
     _administrator_route("POST", "/v1/nodes/{name}/rename", change_by(nodes.rename_node)),
     _administrator_route(
         "POST",
@@ -265,6 +267,13 @@ _SINGLE_ROUTES: Final = (
         runs_on_named_node=True,
     ),
     Route("POST", "/v1/nodes/{name}/log", Role.ADMINISTRATOR, support_handlers.read_log, runs_on_named_node=True),
+    Route(
+        "POST",
+        "/v1/nodes/{name}/resource-log",
+        Role.OPERATOR,
+        support_handlers.read_resource_log,
+        runs_on_named_node=True,
+    ),
     _read_route("/v1/alerts", answer_of(alert_receivers.list_alerts)),
     _read_route("/v1/alert-receivers", answer_of(alert_receivers.list_receivers)),
     _administrator_route("POST", "/v1/alert-receivers", path_handlers.create_receiver),
@@ -288,6 +297,11 @@ _SINGLE_ROUTES: Final = (
     _operator_route(
         "/v1/groups/{name}/stop",
         change_by(group.group_offline, lambda _, done: wait.group_offline(done.id)),
+        "ignore_locked",
+    ),
+    _operator_route(
+        "/v1/groups/{name}/restart",
+        change_by(restart.restart_group, restart.restarted(wait.group_online), steady=True),
         "ignore_locked",
     ),
     _operator_route("/v1/groups/{name}/move", group_handlers.move_group, "ignore_locked"),
@@ -323,6 +337,7 @@ _SINGLE_ROUTES: Final = (
     ),
     _administrator_route("POST", "/v1/resources", group_handlers.create_resource, "ignore_agent"),
     _read_route("/v1/resources/{name}", answer_of(objects.show_resource)),
+    Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.resource_log, ("limit", "after")),
     _read_route("/v1/resources/{name}/runs", answer_of(job_runs.list_job_runs)),
     _read_route("/v1/resources/{name}/explanation", answer_of(explain.explain_resource_view)),
     _administrator_route("PATCH", "/v1/resources/{name}", group_handlers.change_resource, "ignore_agent"),
@@ -349,6 +364,11 @@ _SINGLE_ROUTES: Final = (
     _operator_route(
         "/v1/resources/{name}/stop",
         change_by(resource.resource_offline, lambda _, done: wait.resource_offline(done.id)),
+        "ignore_locked",
+    ),
+    _operator_route(
+        "/v1/resources/{name}/restart",
+        change_by(restart.restart_resource, restart.restarted(wait.resource_online), steady=True),
         "ignore_locked",
     ),
     _operator_route(
@@ -404,7 +424,9 @@ _SINGLE_ROUTES: Final = (
 
 ROUTES: Final = (
     *_SINGLE_ROUTES,
-    Route("POST", "/v1/changes", Role.OPERATOR, make_several_changes(_SINGLE_ROUTES), CHANGE_PARAMETERS),
+    Route(
+        "POST", "/v1/changes", Role.OPERATOR, make_several_changes(_SINGLE_ROUTES), (*CHANGE_PARAMETERS, "ignore_agent")
+    ),
 )
 
 SIGN_IN_PATH: Final = "/v1/sign-in"

@@ -18,7 +18,7 @@ LISTS: Final = {
     "OTHER": "resources",
     "NETWORK": "networks",
     "TYPE": "resource-types",
-    "DEVICE": "fence-devices",
+    "DEVICE": "fence",
     "RECEIVER": "alert-receivers",
 }
 """For each kind of name in the help texts: the path after `/v1` that lists the objects."""

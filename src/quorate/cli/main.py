@@ -22,6 +22,8 @@ from quorate.runtime.overriding import override
 SECTIONS = {
     "Every day": {
         "status": "Show the problems, nodes and groups of the cluster.",
+        "add": "Make a service highly available.",
+        "logs": "Show the log of a resource, from all nodes.",
         "explain": "Explain the state of a group, node or resource.",
         "top": "Show the cluster live in this terminal, and change it.",
         "console": "Show a link that signs you in to the web console.",

@@ -50,8 +50,7 @@ secret_file_option = click.option(
     "secrets",
     multiple=True,
     metavar="NAME=FILE",
-    help="Set the secret value NAME, such as a password, to the first line of FILE. `-`: standard input. If NAME is a "
-    "list, each line is one entry.",
+    help="Read the secret NAME, such as password, from FILE. `-`: standard input.",
 )
 
 

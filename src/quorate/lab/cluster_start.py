@@ -69,7 +69,7 @@ class Recipe:
 
     def create(self, machine: Machine) -> None:
         """Create the cluster on this machine."""
-        words = ["cluster", "create", "--name", self.plan.name, "--profile", self.plan.profile]
+        words = ["cluster", "create", self.plan.name, "--profile", self.plan.profile]
         if not self.plan.namespaces:
             words.append("--no-fabric")
         self._write_settings(machine)

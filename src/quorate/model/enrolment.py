@@ -27,6 +27,8 @@ class EnrolmentRequest(Value, frozen=True, kw_only=True):
     """The address with prefix length (`10.77.1.2/24`) on each network, by the name of the network."""
     certificate_request: str
     version: str
+    addresses: tuple[str, ...] = ()
+    """All addresses of the machine with their prefix lengths. The cluster looks here if `networks` lacks one of its."""
     release: int = 1
     lowest_release: int = 1
     """The oldest release with which the software of the machine can work."""

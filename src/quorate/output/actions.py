@@ -149,6 +149,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         override_query=_IGNORE_LOCKED,
         opposite="start",
     ),
+    ("groups", "restart"): Action("Restart {}", override="--ignore-locked", override_query=_IGNORE_LOCKED),
     ("groups", "maintenance"): _maintenance("this group"),
     ("groups", "end-maintenance"): _end_of_maintenance("this group"),
     ("groups", "cancel-move"): Action("Cancel the move of {}"),
@@ -222,6 +223,12 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         override="--ignore-locked",
         override_query=_IGNORE_LOCKED,
         opposite="start",
+    ),
+    ("resources", "restart"): Action(
+        "Restart {}",
+        "Resources that depend on it restart, too.",
+        override="--ignore-locked",
+        override_query=_IGNORE_LOCKED,
     ),
     ("resources", "fail"): Action(
         "Simulate a failure of {}", "The cluster reacts as if the resource had failed.", waits=False

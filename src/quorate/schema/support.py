@@ -1,4 +1,4 @@
-"""Defines what a node tells for a support archive: facts about its machine, and parts of its logs."""
+"""Defines what a node tells people who look for a fault: facts about its machine, and parts of its logs."""
 
 from __future__ import annotations
 
@@ -38,3 +38,33 @@ class LogPart(Value, frozen=True, kw_only=True):
     """The byte or the time at which the part begins. The next older part ends there. 0 if there is no older part."""
     text: bytes
     """The text, compressed by gzip."""
+
+
+class ResourceLogRequest(Value, frozen=True, kw_only=True):
+    """The request for the newest lines that one node has about a resource."""
+
+    resource: str
+    """The id of the resource."""
+    limit: int
+    after_us: int = 0
+    """Only lines after this time of the node, in microseconds since 1970."""
+
+
+class LogLine(Value, frozen=True, kw_only=True):
+    """One line that a resource or its systemd unit has written."""
+
+    at_us: int
+    """The time by the clock of the node, in microseconds since 1970."""
+    node: str = ""
+    level: str = "info"
+    text: str
+
+
+class ResourceLog(Value, frozen=True, kw_only=True):
+    """The newest lines of a resource, the oldest first. Secrets of the cluster are replaced by `***`."""
+
+    lines: tuple[LogLine, ...] = ()
+    silent: tuple[str, ...] = ()
+    """The nodes whose lines are missing, because they are down or have not answered."""
+    after: str = ""
+    """With this value of the parameter `after`, the next request gets only newer lines."""

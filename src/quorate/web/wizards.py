@@ -14,24 +14,23 @@ from starlette.responses import Response
 
 from quorate.model.problems import Problem, error, has_errors
 from quorate.output.cluster_summary import ClusterSummary
+from quorate.output.service_templates import (
+    NODE,
+    TEMPLATES,
+    answer_problems,
+    changes_of,
+    command_of,
+    file_of,
+    resources_of,
+    template_of,
+)
 from quorate.schema.can_run import CanRunAnswer
 from quorate.schema.changes import SeveralChanges
-from quorate.schema.objects import NetworkList
 from quorate.schema.previews import Preview
 from quorate.schema.resources import NewResource
 from quorate.web.dialogs import Dialogs, Show
 from quorate.web.pages.dialog import Dialog, Field
 from quorate.web.pages.findings import Findings, findings_of
-from quorate.web.pages.make_service import (
-    NODE,
-    TEMPLATES,
-    TYPE_TITLES,
-    answer_problems,
-    changes_of,
-    commands_of,
-    file_of,
-    template_of,
-)
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
 from quorate.web.service import NotDone, Service
 
@@ -57,14 +56,14 @@ class Wizards:
         if not has_node:
             step = min(step, 3)  # the last step must not ignore that all nodes are excluded
         if step == len(STEPS):
-            asked = () if answers.get("do") == "it" else template.resources(answers)
+            asked = () if answers.get("do") == "it" else resources_of(answers)
             chosen = [node for node in nodes if answers.get(NODE + node) != "never"]
             note = (await self._ask_nodes(session, asked)).still_open(chosen)
             return await self._dialogs.answer(session, summary, _last_step(answers, note), answers)
         problems, preview, findings = tuple[Problem, ...](), None, Findings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
-                self._check(session, answers), self._ask_nodes(session, template.resources(answers))
+                self._check(session, answers), self._ask_nodes(session, resources_of(answers))
             )
         if step == 2 and not answers.get("name"):
             problems = ()  # nobody has answered the first question yet
@@ -74,7 +73,7 @@ class Wizards:
         at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first one says most
         if step == 3 and has_errors(one for one in problems if not OWNERS.intersection(one.where.split("."))):
             step = 2  # the settings must be right first
-        resources = template.resources(answers) if answers.get("name") else ()
+        resources = resources_of(answers) if answers.get("name") else ()
         order = {one.name: number for number, one in enumerate(reversed(resources))}
         page = self._show(
             "wizard.html",
@@ -97,12 +96,11 @@ class Wizards:
                 *(() if has_node else (error("no_node_chosen"),)),
             ),
             resources=tuple(reversed(resources)),
-            titles=TYPE_TITLES,
             lines=tuple(
                 (order[one.name], order[need]) for one in resources for need in order if f"[{need}]" in one.depends_on
             ),
             starts_on=next((one.target for one in preview.steps if one.what == "place"), "") if preview else "",
-            commands=commands_of(answers) if answers.get("name") else (),
+            commands=(command_of(answers),) if answers.get("name") else (),
             file=file_of(answers) if answers.get("name") else "",
         )
         # The answer to a form can only be shown again, by the Back button, if the browser may keep it.
@@ -134,10 +132,7 @@ class Wizards:
                 token = await self._service.make_token(session)
             except NotDone as refused:
                 problems = refused.problems
-        networks = await self._service.read(session, "/v1/networks", NetworkList)
-        own = [one for one in networks.networks if one.role in {"cluster", "both"} and one.prefixes]
-        options = " ".join(f"--network {one.name}=ADDRESS/{one.prefixes[0].rpartition('/')[2]}" for one in own)
-        command = f"sudo quorate node join - --node-name NAME {options}"
+        command = "sudo quorate node join - && sudo systemctl enable --now quorate"
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
     async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:
@@ -157,7 +152,7 @@ class Wizards:
 
     async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
         """Return the problems with the answers so far, and what the changes would do."""
-        body = SeveralChanges(changes=changes_of(answers))
+        body = SeveralChanges(changes=changes_of(answers, resources_of(answers)))
         try:
             answer = await self._service.change(session, "POST", "/v1/changes", body, preview="true")
         except NotDone as refused:
@@ -188,9 +183,9 @@ def _last_step(answers: Mapping[str, str], note: str) -> Dialog:
         path="/v1/changes",
         here=SERVICE,
         back=f"/groups/{quote(name)}",
-        command="\n".join(commands_of(answers)),
+        command=command_of(answers),
         section="groups",
-        body=SeveralChanges(changes=changes_of(answers), title=f"Create {name}"),
+        body=SeveralChanges(changes=changes_of(answers, resources_of(answers)), title=f"Create {name}"),
         kept={**_kept(answers, {"start"}), "step": str(len(STEPS))},
         note=note,
         former_step=len(STEPS) - 1,
@@ -199,10 +194,10 @@ def _last_step(answers: Mapping[str, str], note: str) -> Dialog:
                 "start",
                 "After the creation",
                 answers.get("start", "yes"),
-                (("yes", "bring the service online"), ("no", "leave it offline")),
+                (("yes", "start the service"), ("no", "leave it offline")),
             ),
         )
-        if template_of(answers).resources(answers)
+        if resources_of(answers)
         else (),
         role="administrator",
     )

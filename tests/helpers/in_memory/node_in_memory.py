@@ -92,7 +92,7 @@ class NodeInMemory:
         self._chance = itertools.count(1)
         self.newest_witness_log = SeenWitnessLog(self.signer._file_paths.seen_witness_log).newest
         self.support = SupportData(self.signer._file_paths, self.view, self.secret_keys)
-        self.read_log = self.support.read_log
+        self.read_log, self.read_resource_log = self.support.read_log, self.support.read_resource_log
 
     @property
     def secret_keys(self) -> SecretKeys:

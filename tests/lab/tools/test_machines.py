@@ -255,7 +255,7 @@ def test_bring_up_creates_a_cluster_and_joins_and_starts_every_node(lab: Lab) ->
     lab.recipe(said.append, (sys.executable, "-m", "quorate_stand_in")).bring_up()
     calls = [(seen_from_here(lab, number) / "calls").read_text().splitlines() for number in (1, 2, 3)]
     assert calls[0][0] == (
-        "cluster create --name test --profile fast --client-network client=10.77.9.1/24"
+        "cluster create test --profile fast --client-network client=10.77.9.1/24"
         " --node-name node1 --network a=10.77.1.1/24 --network b=10.77.2.1/24"
     )
     assert "node run" in calls[0]

@@ -20,7 +20,7 @@ from quorate.wire.join_token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, 
 QUORATE = python_module("quorate")
 TOKEN = encode_token(JoinToken((("127.88.72.9", 1),), bytes(FINGERPRINT_BYTES), bytes(SECRET_BYTES), 2**33))
 COMMANDS = {
-    "cluster create": ("--name", "alpha", "--node-name", "n1", "--network", "a=127.88.72.1/24", "--no-fabric"),
+    "cluster create": ("alpha", "--node-name", "n1", "--network", "a=127.88.72.1/24", "--no-fabric"),
     "node join": (TOKEN, "--node-name", "n1", "--network", "a=127.88.72.1/24"),
     "node run": (),
     "witness join": (TOKEN, "--address", "127.88.72.1", "--name", "third"),

@@ -9,13 +9,15 @@ from quorate.control.cluster import replace_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
+from quorate.control.execution.lookup import find_node, require
 from quorate.control.nodes import confirm_off as confirming
 from quorate.control.nodes import evict as evicting
+from quorate.control.nodes import fence_node as fencing
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries import paths as path_views
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
-from quorate.model.base import Damaged, decode
+from quorate.model.base import Damaged, decode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.runtime.threads import in_thread
@@ -72,6 +74,20 @@ async def confirm_off(call: Call[ConfirmOffRequest]) -> ChangeResponse:
         lambda view, change_context: confirming.confirm_off(view, call.name, call.body, heard, change_context),
         lambda view, done: wait.node_stopped(node_of(view, done)),
     )
+
+
+async def fence_node(call: Call[NoInput]) -> ChangeResponse:
+    """Switch a node off with its fence devices. Its groups fail over as after a power loss."""
+    context = call.context
+    node = require(find_node, context.view, call.name)
+    is_repeated = call.made is not None  # the machine may have started again since
+    noted = await call.run_change(
+        lambda view, change_context: fencing.record_request(view, call.name, context.node, change_context)
+    )
+    if call.is_preview or is_repeated:
+        return noted
+    problems = await fencing.call_devices(context, node)
+    return replace(noted, outcome="failed" if problems else "done", problems=problems)
 
 
 async def evict_node(call: Call[EvictRequest]) -> ChangeResponse:

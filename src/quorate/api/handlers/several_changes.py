@@ -42,6 +42,11 @@ class SingleRoute(Protocol):
         ...
 
     @property
+    def query(self) -> tuple[str, ...]:
+        """The names of the query parameters."""
+        ...
+
+    @property
     def role(self) -> Role:
         """The role that the change needs."""
         ...
@@ -146,7 +151,8 @@ async def _note(call: Call[SeveralChanges], known: tuple[SingleRoute, ...], requ
             [error("change_not_combinable", where="path", method=quoted(request.method), path=quoted(request.path))]
         )
     require_role(call.caller, route.preview_role if call.is_preview else route.role)
-    query = {name: value for name, value in call.query.items() if name in {"reason", "preview"}}
+    passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
+    query = {name: value for name, value in call.query.items() if name in passed}
     body = read_fields(request.body, route.input_type)
     noted = _NotedCall(call.context, call.caller, path, query, body, call.ask)
     await route.handler(noted)

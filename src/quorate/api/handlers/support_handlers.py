@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+from typing import Final
+
 from quorate.api.call import Call, NoInput
+from quorate.api.inputs import read_limit
 from quorate.control.cluster import alert_receivers
+from quorate.control.execution.lookup import find_resource, require, whole_number
+from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.nodes import NodeSpec
 from quorate.schema.alerts import AlertTest
-from quorate.schema.support import LogPart, LogRequest, MachineDescription
+from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
+
+USUAL_LINES: Final = 30
 
 
 async def describe_machine(call: Call[NoInput]) -> MachineDescription:
@@ -16,6 +25,44 @@ async def describe_machine(call: Call[NoInput]) -> MachineDescription:
 async def read_log(call: Call[LogRequest]) -> LogPart:
     """Return a part of a log of a node. Nothing is changed."""
     return await call.context.read_log(call.body)
+
+
+async def read_resource_log(call: Call[ResourceLogRequest]) -> ResourceLog:
+    """Return the newest lines that one node has about a resource. Nothing is changed."""
+    return await call.context.read_resource_log(call.body)
+
+
+async def resource_log(call: Call[NoInput]) -> ResourceLog:
+    """Return the newest lines of a resource from all nodes that are up.
+
+    `after` is the value from an earlier answer. It has a time for each node, because their clocks can differ.
+    """
+    context, view = call.context, call.context.view
+    resource, limit = require(find_resource, view, call.name).id, read_limit(call.query.get("limit")) or USUAL_LINES
+    pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
+    after_us = {whole_number(node): whole_number(at_us) or 0 for node, _, at_us in pairs}
+
+    async def ask(node: NodeSpec) -> ResourceLog | None:
+        request = ResourceLogRequest(resource=resource, limit=limit, after_us=after_us.get(node.node, 0))
+        if node.node == context.node:
+            return await context.read_resource_log(request)
+        if node.node not in view.authority.up():
+            return None
+        answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request))
+        try:
+            return decode(answer, ResourceLog, node.name) if answer is not None else None
+        except Damaged:
+            return None
+
+    nodes = [known.record for _, known in sorted(view.nodes.items())]
+    answers = list(zip(nodes, await asyncio.gather(*map(ask, nodes)), strict=True))
+    after_us |= {node.node: one.lines[-1].at_us for node, one in answers if one and one.lines}
+    lines = (replace(line, node=node.name) for node, one in answers if one for line in one.lines)
+    return ResourceLog(
+        lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]),
+        silent=tuple(node.name for node, one in answers if one is None),
+        after=",".join(f"{node.node}:{after_us[node.node]}" for node in nodes if node.node in after_us),
+    )
 
 
 async def check_receiver(call: Call[NoInput]) -> AlertTest:

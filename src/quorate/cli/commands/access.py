@@ -242,6 +242,13 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
         say(made.token)
     else:
         session.show(made)
+        if not session.as_json:
+            joining = (
+                "witness join - --address ADDRESS" if witness else "node join - && sudo systemctl enable --now quorate"
+            )
+            say("")
+            say("On the new machine, run:")
+            say(f"  echo {made.token} | sudo quorate {joining}")
 
 
 @token.command("list")

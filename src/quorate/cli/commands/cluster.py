@@ -8,6 +8,7 @@ import click
 
 from quorate.cli.amounts import Amount
 from quorate.cli.commands.backup import backup, show_copy
+from quorate.cli.commands.create_cluster import create
 from quorate.cli.commands.force_quorum import start
 from quorate.cli.commands.maintenance import of_cluster
 from quorate.cli.commands.restore import restore
@@ -17,31 +18,16 @@ from quorate.cli.session import (
     SERVICE_RESTART_S,
     Session,
     changes,
-    local,
     not_empty,
-    parse_pairs,
-    print_problem,
     reads,
     refuse_options,
 )
 from quorate.cli.stop_result import finish_after, node_ended
-from quorate.cli.terminal import say, say_json
-from quorate.core.authority.timings import PROFILES
-from quorate.model.messages.message import with_kind
+from quorate.cli.terminal import say
 from quorate.model.shown_text import counted
-from quorate.runtime.own_programs import start_command
 
 if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse
-
-port_option = click.option(
-    "--port",
-    "ports",
-    multiple=True,
-    metavar="NAME=PORT",
-    help="Change one port of this node. Defaults: api=7400 (REST API), heartbeat=7401, client=7402 and peer=7403 "
-    "(both for the database).",
-)
 
 
 @click.group(cls=Noun)
@@ -50,127 +36,6 @@ def cluster() -> None:
 
 
 cluster.add_command(of_cluster)
-
-
-@cluster.command()
-@click.option("--name", required=True, metavar="NAME", help="Name of the new cluster.")
-@click.option("--node-name", required=True, metavar="NODE", help="Name of this machine in the cluster.")
-@click.option(
-    "--network",
-    "networks",
-    multiple=True,
-    metavar="NAME=ADDRESS/PREFIX",
-    help="Network between the nodes: a name of your choice, and the address of this machine on it. Repeat the option: "
-    "with two networks, the cluster survives the failure of one.",
-)
-@click.option(
-    "--client-network",
-    "client_networks",
-    multiple=True,
-    metavar="NAME=ADDRESS/PREFIX",
-    help="Network that only clients use: a name of your choice, and the address of this machine on it. Nodes send no "
-    "heartbeats there.",
-)
-@click.option(
-    "--profile",
-    type=click.Choice(tuple(PROFILES)),
-    default="default",
-    show_default=True,
-    help="How fast the cluster detects failed nodes. `fast` is for nodes on one switch with fast disks, `wide` for "
-    "nodes at distant sites.",
-)
-@click.option(
-    "--address",
-    default="",
-    callback=not_empty,
-    metavar="ADDRESS",
-    help="The cluster's own address: it is always on a node that works, so clients reach the cluster there. No machine "
-    "may use this address. Later: quorate cluster set address=ADDRESS",
-)
-@click.option(
-    "--fabric-prefix",
-    default="",
-    callback=not_empty,
-    metavar="SUBNET",
-    help="Subnet for the additional addresses that the cluster gives its nodes for the database. Default: a part of "
-    "100.64.0.0/10.",
-)
-@click.option(
-    "--no-fabric",
-    is_flag=True,
-    help="Do not give the nodes fabric addresses. The database then uses only the first network. Use this option if "
-    "there are routers between the subnets of the nodes.",
-)
-@port_option
-@click.option(
-    "--no-check", is_flag=True, help="Accept the given addresses even if this machine does not have them yet."
-)
-@local
-def create(
-    session: Session,
-    name: str,
-    node_name: str,
-    networks: tuple[str, ...],
-    client_networks: tuple[str, ...],
-    profile: str,
-    address: str,
-    fabric_prefix: str,
-    no_fabric: bool,
-    ports: tuple[str, ...],
-    no_check: bool,
-) -> None:
-    r"""Create a cluster with this machine as its first node.
-
-    The command changes only this machine. The command is refused if this machine already belongs to a cluster.
-
-    After the command, start the node with `quorate node run` or `systemctl start quorate`. To add another machine, run
-    `quorate token create` on this node.
-
-    \b
-    Example:
-      quorate cluster create --name alpha --node-name node1 \
-        --network a=10.77.1.1/24 --network b=10.77.2.1/24
-    """
-    from quorate.model.base import with_all_fields
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.setup.create import VIRTUAL_LEASE_S, SetupOptions, create_cluster, is_virtual_machine
-    from quorate.node.setup.progress import SetupProgress
-
-    request = SetupOptions(
-        name=name,
-        node_name=node_name,
-        networks=parse_pairs("--network", networks),
-        client_networks=parse_pairs("--client-network", client_networks),
-        profile=profile,
-        fabric_prefix=fabric_prefix,
-        fabric=not no_fabric,
-        ports=numbers("--port", ports),
-        check_addresses=not no_check,
-        address=address,
-    )
-
-    def report(progress: SetupProgress) -> None:
-        if session.as_json:
-            say_json(with_all_fields(progress), err=True)
-        elif progress.type == "end" and progress.severity == "info":
-            say(f"{progress.percent:3} %  {progress.phase}: done", err=True)
-
-    replica, warnings = create_cluster(FilePaths.from_environment(), request, report)
-    if session.as_json:
-        return session.print_json(replica)
-    for problem in warnings:
-        print_problem(problem)
-    say(f"cluster {name} is created ({replica.cluster_id}); this machine is its {with_kind(node_name)} (number 1)")
-    timings = PROFILES[profile]
-    say(
-        f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stands still for "
-        f"{timings.lease_s:g} s counts as lost"
-    )
-    if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():
-        say("virtual machines stand still for snapshots; if a slower takeover is acceptable, run after the start:")
-        say(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
-    say(f"next: start this node: {start_command()}")
-    say("then create a token for each further node: quorate token create")
 
 
 @cluster.command("set")
@@ -435,18 +300,5 @@ def wait_for_end(session: Session, changed: ChangeResponse, done: str, begun: st
     finish_after(session, changed, done, lambda: node_ended(session, here=here))
 
 
-def numbers(option: str, given: tuple[str, ...]) -> dict[str, int]:
-    """Return the numbers of `NAME=NUMBER` options by their names. Raise Refused."""
-    from quorate.model.problems import Refused, error, quoted
-
-    pairs = parse_pairs(option, given, "NAME=NUMBER")
-    wrong = {name: text for name, text in pairs.items() if not text.isdigit()}
-    if wrong:
-        raise Refused(
-            [error("number_form", option=option, name=name, value=quoted(text)) for name, text in wrong.items()]
-        )
-    return {name: int(text) for name, text in pairs.items()}
-
-
-for _command in (start, backup, restore, show_copy):
+for _command in (create, start, backup, restore, show_copy):
     cluster.add_command(_command)

@@ -27,7 +27,7 @@ def node_loss(session: Session, nodes: tuple[str, ...]) -> None:
     Example:
       quorate what-if node-loss node1 node2
     """
-    _show(session, "node-loss", ",".join(nodes))
+    show_loss(session, "node-loss", ",".join(nodes))
 
 
 @what_if.command("quorum-loss")
@@ -41,7 +41,7 @@ def quorum_loss(session: Session) -> None:
     Example:
       quorate what-if quorum-loss
     """
-    _show(session, "quorum-loss")
+    show_loss(session, "quorum-loss")
 
 
 @what_if.command("site-loss")
@@ -56,7 +56,7 @@ def site_loss(session: Session, site: str) -> None:
     Example:
       quorate what-if site-loss berlin
     """
-    _show(session, "site-loss", site)
+    show_loss(session, "site-loss", site)
 
 
 @what_if.command("domain-loss")
@@ -72,7 +72,7 @@ def domain_loss(session: Session, name: str) -> None:
     Example:
       quorate what-if domain-loss rack4
     """
-    _show(session, "domain-loss", name)
+    show_loss(session, "domain-loss", name)
 
 
 @what_if.command()
@@ -102,7 +102,8 @@ def drain(session: Session, node: str, target: str) -> None:
     )
 
 
-def _show(session: Session, *path: str) -> None:
+def show_loss(session: Session, *path: str) -> None:
+    """Print what would happen after a failure. `path` is the route after `/v1/what-if`."""
     from quorate.client.connection import FORECAST_LIMIT_S
     from quorate.schema.previews import Preview
 

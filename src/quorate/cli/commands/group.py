@@ -139,6 +139,24 @@ def stop(session: Session, name: str, ignore_locked: bool) -> None:
 
 @group.command()
 @click.argument("name", metavar="GROUP")
+@ignore_locked
+@changes
+def restart(session: Session, name: str, ignore_locked: bool) -> None:
+    r"""Restart a group on its node.
+
+    All resources stop in their order and start again. That does not count as a failure. If nothing of the group runs,
+    the command starts it.
+
+    \b
+    Example:
+      quorate group restart web --wait
+    """
+    changed = session.change("POST", "groups", name, "restart", ignore_locked=ignore_locked)
+    session.finish(changed, "restarted", "is restarting")
+
+
+@group.command()
+@click.argument("name", metavar="GROUP")
 @click.option(
     "--to",
     default="",

@@ -281,6 +281,34 @@ def clear_quarantine(session: Session, name: str) -> None:
     session.finish(session.change("POST", "nodes", name, "clear-quarantine"), "the quarantine has ended")
 
 
+@node.command()
+@click.argument("name", metavar="NODE")
+@click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
+@changes
+def fence(session: Session, name: str, yes: bool) -> None:
+    r"""Switch a node off with its fence device.
+
+    Its groups fail over as after a power loss. The command first shows what would happen, and asks for the name of the
+    node. For a planned stop, use `quorate node stop`.
+
+    \b
+    Example:
+      quorate node fence node2
+    """
+    from quorate.cli.commands.forecast import show_loss
+    from quorate.model.problems import Refused, error, quoted
+
+    found = session.change("POST", "nodes", name, "fence", preview=True)
+    if session.preview or not (yes or session.as_json):
+        show_loss(session, "node-loss", found.name)
+    if session.preview:
+        return
+    if not yes and (typed := ask(f"To switch {with_kind(found.name)} off, type its name", "--yes")) != found.name:
+        raise Refused([error("fence_not_confirmed", given=quoted(typed), node=found.name)])
+    session.wait_s = session.timeout_s
+    session.finish(session.change("POST", "nodes", name, "fence"), "fenced", failed="not fenced")
+
+
 @node.command("confirm-off")
 @click.argument("name", metavar="NODE")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")

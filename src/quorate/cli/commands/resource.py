@@ -6,13 +6,14 @@ a resource type are set with `--set`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import click
 
 from quorate.cli.commands.checkpoint import checkpoint
 from quorate.cli.commands.dependency import add_dependency, can_depend, dependencies, impact, remove_dependency
 from quorate.cli.commands.maintenance import of_resource as maintenance
+from quorate.cli.node_checks import node_warnings, with_findings
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import given_properties
 from quorate.cli.resource_settings import common_options, finder_of, finder_of_type, resource_properties
@@ -27,15 +28,9 @@ from quorate.cli.session import (
     reads,
     split_names,
 )
-from quorate.model.base import replace
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
-    from quorate.schema.can_run import CanRunRequest
-    from quorate.schema.changes import ChangeResponse
-
-NODES_LIMIT_S: Final = 4.0
-"""Seconds until the resource is created without the answers of the nodes. The cluster waits less long for them."""
 
 
 @click.group(cls=Noun)
@@ -128,47 +123,9 @@ def create(
         possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
         starts_after=tuple(entry for names in after for entry in split_names(names)),
     )
-    found = _node_warnings(session, question_about(request))
+    found = node_warnings(session, question_about(request))
     changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
-    session.finish(_with_findings(changed, found), "created")
-
-
-def _with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
-    # The nodes have said more than the warning that only one of them lacks something.
-    told = {("type_misses_something", one.where) for one in found}
-    told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
-    others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
-    return replace(changed, warnings=(*found, *others))
-
-
-def _node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, ...]:
-    """Ask the nodes if they could run a resource. Return what they lack.
-
-    Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why.
-    """
-    from quorate.client.errors import NotNow, OutcomeUnknown
-    from quorate.model.problems import Refused, warning
-    from quorate.model.resources.node_check import PATH_SAFE
-    from quorate.schema.can_run import CanRunAnswer
-
-    try:
-        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
-    except (Refused, NotNow, OutcomeUnknown):
-        return ()
-    found = [
-        warning("path_unsafe_on_nodes", where=f"properties.{one.property}", finding=one.what)
-        if one.code == PATH_SAFE
-        else warning(
-            "node_check_failed",
-            where="type" if one.property == "type" else f"properties.{one.property}",
-            finding=one.what,
-        )
-        for one in answer.checks
-        if not one.passed
-    ]
-    if answer.silent:
-        found.append(warning("nodes_not_checked", nodes=", ".join(answer.silent)))
-    return tuple(found)
+    session.finish(with_findings(changed, found), "created")
 
 
 @resource.command("set")
@@ -259,11 +216,11 @@ def set_properties(
         # another value, such as `user`.
         found = tuple(
             one
-            for one in _node_warnings(session, question)
+            for one in node_warnings(session, question)
             if one.where in places or not one.where or one.code == "path_unsafe_on_nodes"
         )
     changed = session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent)
-    session.finish(_with_findings(changed, found), "changed")
+    session.finish(with_findings(changed, found), "changed")
 
 
 @resource.command()
@@ -302,6 +259,24 @@ def stop(session: Session, name: str, ignore_locked: bool) -> None:
     """
     changed = session.change("POST", "resources", name, "stop", ignore_locked=ignore_locked)
     session.finish(changed, "offline", "is stopping")
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@ignore_locked
+@changes
+def restart(session: Session, name: str, ignore_locked: bool) -> None:
+    r"""Restart a resource on its node.
+
+    Resources that depend on it restart, too. That does not count as a failure. If the resource does not run, the
+    command starts it.
+
+    \b
+    Example:
+      quorate resource restart site --wait
+    """
+    changed = session.change("POST", "resources", name, "restart", ignore_locked=ignore_locked)
+    session.finish(changed, "restarted", "is restarting")
 
 
 @resource.command()

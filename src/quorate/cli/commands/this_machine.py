@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.commands.cluster import numbers, port_option
+from quorate.cli.commands.create_cluster import node_name_option, numbers, port_option, short_host_name
 from quorate.cli.secret_files import join_token, token_options
 from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem
 from quorate.cli.terminal import say
@@ -24,14 +24,14 @@ if TYPE_CHECKING:
 
 @click.command()
 @token_options
-@click.option("--node-name", required=True, metavar="NODE", help="Name of this machine in the cluster.")
+@node_name_option
 @click.option(
     "--network",
     "networks",
     multiple=True,
     metavar="NAME=ADDRESS/PREFIX",
-    help="Network of the cluster, and the address of this machine on it. Repeat the option for each network between "
-    "the nodes.",
+    help="Network of the cluster, and the address of this machine on it. Default: the addresses that this machine "
+    "has in the subnets of the cluster.",
 )
 @port_option
 @click.option(
@@ -60,16 +60,18 @@ def join(
 
     \b
     Example:
-      quorate node join - --node-name node2 \
-        --network a=10.77.1.2/24 --network b=10.77.2.2/24
+      quorate node join -
     """
     from importlib import metadata
 
     from quorate.client.joining import enrol_with_retry
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.join import SetupOptions, join_cluster
+    from quorate.node.validation.facts import own_interfaces
 
+    node_name = node_name or short_host_name()
     parameters = SetupOptions(
+        addresses=own_interfaces(),
         token=join_token(token, token_file),
         node_name=node_name,
         networks=parse_pairs("--network", networks),

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from quorate.cli.exit_statuses import Exit
+from quorate.cli.other_machines import Ssh, answer_words, measure, say_step, ssh_options, storage_options
 from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say
-from quorate.model.base import replace
 from quorate.model.shown_text import counted
 from quorate.runtime.own_programs import python_module
 
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
 
 DEFAULT_PORT: Final = 7404
 """The port at which a machine waits for others if its node would have no web console."""
-SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
-"""The default command that runs another command on a machine. With BatchMode, ssh never asks a question."""
 
 
 @click.command()
@@ -46,7 +44,7 @@ SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
     is_flag=True,
     help="Check if the machines could join the cluster of this node. Give it with HOST or --wait-for.",
 )
-@click.option("--sudo", is_flag=True, help="Run the checks on each HOST as root, with sudo and without a password.")
+@ssh_options
 @click.option(
     "--storage",
     multiple=True,
@@ -62,14 +60,6 @@ SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
     "only if no machine outside this validation uses the disks, because it could not write to them.",
 )
 @click.option("--html", metavar="FILE", callback=not_empty, help="Also write the report as an HTML file.")
-@click.option(
-    "--ssh",
-    default=SSH,
-    show_default=True,
-    callback=not_empty,
-    metavar="COMMAND",
-    help="Command that runs another command on a HOST.",
-)
 @click.option("--answer", is_flag=True, hidden=True, help="Take part in a validation that another machine has begun.")
 @reads
 def validate(
@@ -132,7 +122,7 @@ def validate(
         refuse_options("with --wait-for", "this_machine", "endpoint")
         report = make_report(asyncio.run(_wait_for(wait_for, storage, cluster, reserve=reserve)), now)
     elif hosts or this_machine or not _knows_cluster(session.endpoint):
-        report = make_report(asyncio.run(_measure(hosts, storage, ssh, cluster, sudo=sudo, reserve=reserve)), now)
+        report = make_report(asyncio.run(measure(hosts, Ssh(ssh, sudo), storage, cluster, reserve=reserve)), now)
     else:
         refuse_options("in a running cluster", "storage")
         report = session.fetch(ValidationReport, "validation")
@@ -146,7 +136,12 @@ def validate(
                 [error("validation_report_not_written", where="html", file=html, problem=problem.strerror)]
             ) from problem
     session.show(report, validation_page)
-    sys.exit(Exit.FAILED if any(check.result == "failed" for check in report.checks) else Exit.OK)
+    has_failed = any(check.result == "failed" for check in report.checks)
+    if hosts and not (has_failed or session.as_json):
+        words = ("quorate", "cluster", "create", "NAME", *hosts, *["--sudo"] * sudo)
+        say("")
+        say(f"next: {'quorate token create' if cluster else shlex.join(words)}")
+    sys.exit(Exit.FAILED if has_failed else Exit.OK)
 
 
 def _knows_cluster(endpoint: str) -> bool:
@@ -196,53 +191,6 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     return cluster, tuple(dict.fromkeys((*storage, *shared)))
 
 
-def _answer(storage: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the words after `quorate` with which a machine takes part over standard input and output."""
-    return ("validate", "--answer", *_storage_options(storage))
-
-
-def _storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
-    return tuple(word for path in storage for word in ("--storage", path))
-
-
-def _say_step(text: str) -> None:
-    say(text, err=True)
-
-
-async def _measure(
-    hosts: tuple[str, ...],
-    storage: tuple[str, ...],
-    ssh: str,
-    cluster: RunningCluster | None,
-    *,
-    sudo: bool,
-    reserve: bool,
-) -> Measurements:
-    from quorate.core.validation.measurements import Measurements
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.config.settings import load
-    from quorate.node.validation.answering import machine_facts
-    from quorate.node.validation.asking import measure_machines
-    from quorate.node.validation.conversation import run_command
-
-    file_paths, own_name = FilePaths.from_environment(), socket.gethostname()
-    if not hosts:
-        facts = await machine_facts(file_paths, storage)
-        return Measurements(machines={own_name: facts}, storage=dict.fromkeys(storage, ""))
-    answer = _answer(storage)
-    there = (*(("sudo", "-n") if sudo else ()), "quorate", *map(shlex.quote, answer))
-    commands = {
-        host.rpartition("@")[2]: python_module("quorate", *answer)
-        if host in {own_name, "localhost"}
-        else (*shlex.split(ssh), host, "--", *there)
-        for host in hosts
-    }
-    openings = {name: run_command(words) for name, words in commands.items()}
-    settings = load(file_paths.settings)
-    measured = await measure_machines(openings, settings, _say_step, storage=storage, reserves=reserve, cluster=cluster)
-    return replace(measured, logins={host.rpartition("@")[2]: host for host in hosts})
-
-
 async def _wait_for(
     count: int, storage: tuple[str, ...], cluster: RunningCluster | None, *, reserve: bool
 ) -> Measurements:
@@ -260,19 +208,17 @@ async def _wait_for(
 
     settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
     port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_PORT
-    where, paths = counted(count, "other machine"), _storage_options(storage)
+    where, paths = counted(count, "other machine"), storage_options(storage)
     others = await wait_for_machines(
         count,
         own_name,
         [(address, port) for address in other_addresses()],
-        lambda word: _say_step(
-            f"on {where}, give this command: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"
-        ),
+        lambda word: say_step(f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"),
     )
     openings = {name: _ready(conversation) for name, conversation in others.items()}
     if cluster is None:
-        openings = {own_name: run_command(python_module("quorate", *_answer(storage))), **openings}
-    return await measure_machines(openings, settings, _say_step, storage=storage, reserves=reserve, cluster=cluster)
+        openings = {own_name: run_command(python_module("quorate", *answer_words(storage))), **openings}
+    return await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
 
 
 async def _ready(conversation: Conversation) -> Conversation:

@@ -25,7 +25,7 @@ from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import Store
 from quorate.schema.probes import ProbePlan, SentProbes
-from quorate.schema.support import LogPart, LogRequest, MachineDescription
+from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 from quorate.schema.validation import MachineFacts
 from quorate.telemetry import Measurements
 
@@ -115,6 +115,9 @@ class Context(ReadContext, Protocol):
 
     async def read_log(self, request: LogRequest) -> LogPart:
         """Return a part of a log of this node, without secrets. Raises Refused if there is no such log."""
+
+    async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
+        """Return the newest lines that this node has about a resource, without secrets."""
 
     async def machine_facts(self) -> MachineFacts:
         """Return what this node knows about its machine. Nothing is changed or disturbed."""

@@ -73,7 +73,7 @@ def resource_offline(
     if not should_be_online(spec, intent):
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = (
-        [] if ignore_locked else locked_problems(view, _with_dependents(spec, view.resources_of.get(spec.group, {})))
+        [] if ignore_locked else locked_problems(view, with_dependents(spec, view.resources_of.get(spec.group, {})))
     )
     if problems:
         raise Refused(problems)
@@ -159,7 +159,7 @@ def _with_providers(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dic
     return found
 
 
-def _with_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
+def with_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
     """Return the resource and all resources that could go offline with it.
 
     A resource that depends on one of several alternatives may stay online.

@@ -17,7 +17,7 @@ from quorate.control.execution.change import Change, ChangeContext, no_change, p
 from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.execution.read_context import utc_text
-from quorate.control.nodes.join_networks import network_problems, new_networks
+from quorate.control.nodes.join_networks import network_problems, new_networks, with_found_networks
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import incompatibility
@@ -75,7 +75,7 @@ def enrol(
             # The answer contains the shared keys. An evicted node could repeat a request that it has once answered.
             raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
-    author = author_guards(view, record, change_context.at_s)
+    author, request = author_guards(view, record, change_context.at_s), with_found_networks(cluster.record, request)
     problems = joining_problems(view, cluster.record, request, change_context.at_s)
     problems += time_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:

@@ -15,9 +15,22 @@ from collections.abc import Mapping
 from quorate.control.execution.names import name_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import Interface, network_id, networks_without_heartbeats
+from quorate.model.base import replace
+from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.topology import NetworkSpec
+
+
+def with_found_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
+    """Return the request with the machine's address on each network between the nodes that it has not named."""
+    found = dict(request.networks)
+    for network, prefix in cluster.networks.items():
+        for given in request.addresses:
+            with contextlib.suppress(ValueError):
+                if str(ipaddress.ip_interface(given).network) == prefix:
+                    found.setdefault(network, given)
+    return replace(request, networks=found)
 
 
 def network_problems(view: ClusterView, cluster: ClusterSpec, networks: dict[str, str]) -> list[Problem]:

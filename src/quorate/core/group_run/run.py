@@ -156,7 +156,8 @@ class GroupRun:
             self.resources[resource].take_spec(spec, proven_anywhere.get(resource, frozenset()))
         self._prove_checks(now, members, intent, proven_anywhere)
         stopping = assignment.phase != "run"
-        wanted = {r: not stopping and should_be_online(spec, intent) for r, spec in members.items()}
+        restarting = self._stopping_for_restart(assignment.number, intent)
+        wanted = {r: not (stopping or r in restarting) and should_be_online(one, intent) for r, one in members.items()}
         due = self._apply_policy(now, members, wanted, paused=paused)
         resource_order = ResourceOrder(members, self.resources, wanted, paused=paused)
         for resource, run in self.resources.items():
@@ -217,6 +218,18 @@ class GroupRun:
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")
         return spec
+
+    def _stopping_for_restart(self, number: int, intent: GroupIntent) -> set[str]:
+        """Return the resources that somebody wants to restart, and that have not stopped since."""
+        found = set[str]()
+        for resource, request in intent.fail.items():
+            run = self.resources.get(resource)
+            if run is not None and request.is_restart and request.number == number:
+                if run.known and run.state in STOPPED_STATES and not run.requested_state:
+                    run.last_fail_request = request.id
+                if run.last_fail_request != request.id:
+                    found.add(resource)
+        return found
 
     def _prove_checks(
         self,

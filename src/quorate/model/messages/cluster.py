@@ -137,6 +137,22 @@ PROBLEMS: Final[Messages] = {
         remedy="give one line: the plug number or machine name on the device; if the device has neither, the "
         "name of the node",
     ),
+    "fence_call_failed": Message(
+        "fence device {device} did not switch {node!n} off: {why}",
+        cause="The fence agent has failed, or has not answered in time. The machine may still run.",
+        remedy="test the device: quorate fence test {device!q}",
+    ),
+    "fence_of_own_node": Message(
+        "{node!n} cannot fence itself",
+        cause="The node that gets the request calls the fence device, and could not report the result.",
+        remedy="run the command on another node",
+    ),
+    "fence_without_device": Message(
+        "no fence device can switch {node!n} off",
+        cause="A fence device names the nodes that it can switch off.",
+        remedy="create one with quorate fence create; or switch the machine off yourself. To test a failover, use: "
+        "quorate drill kill {node!q}",
+    ),
     "fence_secret_unreadable": Message(
         "fence device {device} cannot be tested: {why}",
         cause="The fence agent needs the secret parameters, and this node cannot decrypt one of them.",

@@ -56,6 +56,11 @@ PROBLEMS: Final[Messages] = {
         "the comparison is not complete: {gap}",
         cause="The history does not keep the values of a change that is too large, so differences can be missing.",
     ),
+    "fence_not_confirmed": Message(
+        "{given} is not the name of the node, so nothing was switched off",
+        cause="The name confirms that you mean this node.",
+        remedy="run the command again, and type {node}",
+    ),
     "force_quorum_missing": Message(
         "the option --force-quorum is missing",
         cause="A cluster starts when its nodes start. This command is only for a cluster that has lost its majority "
@@ -78,6 +83,11 @@ PROBLEMS: Final[Messages] = {
         cause="With the old record, a lost node that starts again may go on alone.",
         remedy="make sure that this record is deleted before you start a lost node; otherwise, there can be two "
         "clusters",
+    ),
+    "log_incomplete": Message(
+        "the lines from {nodes} are missing",
+        cause="Each node keeps its own lines. These nodes are down, or have not answered in time.",
+        remedy="see which nodes are up: quorate status",
     ),
     "name_given_twice": Message(
         "{option}: {name} is given twice",
@@ -154,6 +164,21 @@ PROBLEMS: Final[Messages] = {
         "the command needs exactly one token",
         cause="No token was given, or both an argument and --token-file.",
         remedy="give the token once: write `-` and type the token when you are asked, or use --token-file FILE",
+    ),
+    "service_kind_unclear": Message(
+        "the command must know what kind of service this is",
+        cause="One option chooses the kind of service, and only one.",
+        remedy="use one of {options}",
+    ),
+    "setup_not_confirmed": Message(
+        "nothing was changed, because the answer was not yes",
+        cause="The command asks once before it changes any machine.",
+        remedy="run the command again, and answer yes; --network and --client-network change the proposal",
+    ),
+    "setup_step_failed": Message(
+        "{machine}: `{command}` has failed: {problem}",
+        cause="The steps before this one are done, and are not repeated.",
+        remedy="remove the cause, and run the same command again: it goes on from here",
     ),
     "usage": Message(
         "{command}: {problem}",

@@ -174,7 +174,8 @@ PROBLEMS: Final[Messages] = {
     "network_missing": Message(
         "this machine has no address on network {network} ({prefix})",
         cause="The nodes send their heartbeats on this network, so a new node needs an address there.",
-        remedy="add --network {network!q}=<address in {prefix}>",
+        remedy="connect this machine to that network. If it gets its address later: --network "
+        "{network!q}=ADDRESS/PREFIX --no-check",
     ),
     "network_overlaps": Message(
         "{address} belongs to network {network} of the cluster ({prefix})",

@@ -127,6 +127,16 @@ PROBLEMS: Final[Messages] = {
         cause="The disk failed when the last file was written, and the change could not be undone.",
         remedy="check that the disk is writable; then run quorate node cleanup --yes, and run this command again",
     ),
+    "machine_in_other_cluster": Message(
+        "{machine} is a node of cluster {cluster}",
+        cause="A machine can belong to only one cluster.",
+        remedy="leave the machine out, or evict it from its cluster first",
+    ),
+    "subnet_not_common": Message(
+        "not all machines have an address in {given}",
+        cause="Every node needs an address on each network of the cluster.",
+        remedy="choose one of these subnets: {known}",
+    ),
     "node_runs": Message(
         "the cluster service of this machine is running",
         cause="The command changes files that the running service uses.",

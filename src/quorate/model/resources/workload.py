@@ -104,11 +104,13 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
 
 
 class FailRequest(Value, frozen=True, kw_only=True):
-    """A request to treat a resource as failed. It is valid for one assignment only."""
+    """A request to treat a resource as failed, or to restart it. It is valid for one assignment only."""
 
     id: str
     number: int
     author: str = ""
+    is_restart: bool = False
+    """If true, the resource stops in the normal way and starts again. That is no failure."""
 
 
 CORE_GROUP: Final = "636f7265-0000-4000-8000-000000000001"

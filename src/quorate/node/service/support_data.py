@@ -7,25 +7,36 @@ another way, the current secrets of the cluster are replaced again before the da
 from __future__ import annotations
 
 import gzip
+import itertools
 import json
 import os
 import re
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
 from quorate.control.execution.secret_values import Holder, place_of
 from quorate.core.cluster_view import ClusterView
+from quorate.model.base import replace
 from quorate.model.problems import Refused, error, quoted
+from quorate.model.resources.units import unit_of
 from quorate.model.secret_mask import LONG_BYTES, SecretMask
 from quorate.model.secret_rule import secret_parts
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
-from quorate.schema.support import LogFile, LogPart, LogRequest, MachineDescription
+from quorate.schema.support import (
+    LogFile,
+    LogLine,
+    LogPart,
+    LogRequest,
+    MachineDescription,
+    ResourceLog,
+    ResourceLogRequest,
+)
 
 PART_BYTES: Final = 1 << 21
 """The size of a part before it is compressed. An answer of a node may have 1 MiB, and logs become ten times smaller."""
@@ -50,6 +61,9 @@ JOURNAL: Final = "journal.log"
 """The log of the sentinel, which systemd keeps. Machines without systemd do not have it."""
 JOURNAL_ENTRIES: Final = 5000
 """How many entries of the journal a part has at most."""
+MOST_LINES: Final = 1000
+LINE_LENGTH: Final = 500
+"""The limits of the log of a resource, so that the answer of a node fits into 1 MiB."""
 _OWN_TIME: Final = re.compile(r"^\d{4}-\d\d-\d\dT[\d:.]+Z ")
 _PRIVATE_KEY: Final = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|\Z)", re.DOTALL
@@ -71,6 +85,24 @@ class SupportData:
         """Return the part of a log that ends at a certain byte. Raises Refused if there is no such log."""
         return await in_thread(self._read_log, request)
 
+    async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
+        """Return the newest lines of a resource from the log of the service, and from the journal of its unit."""
+        known = self._view.resources.get(request.resource)
+        if known is None:
+            return ResourceLog()
+        return await in_thread(self._resource_log, request, unit_of(known.record.type))
+
+    def _resource_log(self, request: ResourceLogRequest, unit: str) -> ResourceLog:
+        most = min(max(request.limit, 1), MOST_LINES)
+        found = list(itertools.islice(_logged_lines(self._paths.log, request), most))
+        if unit:
+            entries = _journal(unit, most, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
+            found += (LogLine(at_us=at_us, text=text) for at_us, text in entries)
+        newest = sorted(found, key=lambda line: line.at_us)[-most:]
+        hidden = self._secrets() if newest else SecretMask(())
+        shown = (replace(line, text=without_secrets(line.text, hidden)[:LINE_LENGTH]) for line in newest)
+        return ResourceLog(lines=tuple(shown))
+
     def _facts(self) -> dict[str, str]:
         found = {name: _output(words) for name, words in PROGRAMS.items()}
         found |= {name: _content(Path(path)) for name, path in FILES.items()}
@@ -83,14 +115,14 @@ class SupportData:
             if path.is_file() and not path.is_symlink():
                 yield LogFile(name=path.name, size_bytes=path.stat().st_size)
         now_us = time.time_ns() // 1000
-        if _journal(now_us, 1):
+        if _own_journal(now_us, 1):
             yield LogFile(name=JOURNAL, size_bytes=now_us)
 
     def _read_log(self, request: LogRequest) -> LogPart:
         if request.name not in {log.name for log in self._logs()}:
             raise Refused([error("log_unknown", where="name", name=quoted(request.name))])
         if request.name == JOURNAL:
-            entries = _journal(request.end, JOURNAL_ENTRIES)
+            entries = _own_journal(request.end, JOURNAL_ENTRIES)
             has_all = len(entries) < JOURNAL_ENTRIES
             while len(entries) > 1 and sum(len(line) for _, line in entries) > PART_BYTES:
                 entries, has_all = entries[len(entries) // 2 :], False
@@ -131,21 +163,51 @@ def without_secrets(text: str, secrets: SecretMask) -> str:
     return secrets.hide(_PRIVATE_KEY.sub("***", text))
 
 
-def _journal(end_us: int, most: int) -> list[tuple[int, str]]:
-    """Return the newest entries of this node's unit from before a time, each with its own time. Oldest entry first.
+def _logged_lines(folder: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
+    """Yield the lines of a resource from the ends of the present and the former log of the service, newest first."""
+    mark = f'"resource": "{request.resource}"'.encode()
+    for name in ("service.log", "service.log.1"):
+        try:
+            with (folder / name).open("rb") as log:
+                log.seek(max(0, os.fstat(log.fileno()).st_size - PART_BYTES))
+                lines = [line for line in log.read(PART_BYTES).splitlines() if mark in line]
+        except OSError:
+            continue
+        for line in reversed(lines):
+            try:
+                entry = json.loads(line)
+                at_us = round(datetime.fromisoformat(entry["timestamp"]).timestamp() * 1_000_000)
+                found = LogLine(at_us=at_us, level=entry["level"], text=entry["text"])
+            except (ValueError, KeyError):  # the line is cut, or is another event
+                continue
+            if at_us <= request.after_us:
+                return
+            yield found
 
-    Times are microseconds since 1970. The result is empty if systemd does not run the node.
+
+def _own_journal(end_us: int, most: int) -> list[tuple[int, str]]:
+    """Return the newest entries of this node's unit from before a time, as lines that begin with their times."""
+    found = list[tuple[int, str]]()
+    for at_us, text in _journal("quorate", most, f"--until=@{(end_us - 1) / 1_000_000:.6f}"):
+        stamp = datetime.fromtimestamp(at_us / 1_000_000, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        found.append((at_us, f"{stamp} {_OWN_TIME.sub('', text)}\n"))
+    return found
+
+
+def _journal(unit: str, most: int, period: str) -> list[tuple[int, str]]:
+    """Return the newest entries of a unit, the oldest first. Times are microseconds since 1970.
+
+    `period` is an option of journalctl. The result is empty on a machine without systemd.
     """
-    until = f"--until=@{(end_us - 1) / 1_000_000:.6f}"
-    words = ("journalctl", "--unit=quorate", "--quiet", "--output=json", "--reverse", f"--lines={most}", until)
+    words = ("journalctl", f"--unit={unit}", "--quiet", "--output=json", "--reverse", f"--lines={most}", period)
     found = list[tuple[int, str]]()
     for line in _output(words).splitlines():
         if line.startswith("{"):  # other lines are problems of journalctl
             entry = json.loads(line)
             at_us, message = int(entry["__REALTIME_TIMESTAMP"]), entry.get("MESSAGE")
-            text = bytes(message).decode(errors="replace") if isinstance(message, list) else str(message)
-            stamp = datetime.fromtimestamp(at_us / 1_000_000, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-            found.append((at_us, f"{stamp} {_OWN_TIME.sub('', text)}\n"))
+            found.append(
+                (at_us, bytes(message).decode(errors="replace") if isinstance(message, list) else str(message))
+            )
     return found[::-1]
 
 

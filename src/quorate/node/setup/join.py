@@ -37,6 +37,8 @@ class SetupOptions(LocalValue):
     version: str
     ports: Mapping[str, int] = {}
     check_addresses: bool = True
+    addresses: tuple[str, ...] = ()
+    """All addresses of this machine."""
 
 
 Enrol = Callable[[JoinToken, EnrolmentRequest], EnrolmentAnswer]
@@ -64,6 +66,7 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
         networks=dict(options.networks),
         certificate_request=pki.make_request(key, options.node_name).decode(),
         version=options.version,
+        addresses=options.addresses,
         release=RELEASE,
         lowest_release=LOWEST_RELEASE,
         api_port=ports["api_port"],

@@ -145,6 +145,11 @@ def other_addresses() -> list[str]:
     return [address.address for _, address in _reachable()]
 
 
+def own_interfaces() -> tuple[str, ...]:
+    """Return the same addresses as `other_addresses`, each with its prefix length."""
+    return tuple(f"{one.address}/{one.prefix_length}" for _, one in _reachable())
+
+
 def _reachable() -> list[tuple[Link, InterfaceAddress]]:
     found = links_and_addresses()
     if found is None:

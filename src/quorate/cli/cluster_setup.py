@@ -1,0 +1,109 @@
+"""Make a cluster of several machines, by running the commands for one machine on each of them.
+
+Each step looks at what a machine has already. So the same command goes on after an interruption.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from quorate.core.validation.proposal import Proposal
+from quorate.model.base import Damaged, LocalValue, decode
+from quorate.model.problems import Problem, error
+from quorate.runtime.child_programs import Ended
+from quorate.schema.objects import ClusterStatus
+
+READY_LIMIT_S: Final = 120.0
+"""Seconds in which a node must start, and get its vote."""
+PAUSE_S: Final = 0.5
+START: Final = ("systemctl", "enable", "--now", "quorate")
+
+
+class StepFailed(Exception):
+    """A command has failed on a machine. Earlier steps may have changed machines."""
+
+    def __init__(self, problem: Problem) -> None:
+        super().__init__(problem.what)
+        self.problem = problem
+
+
+class ClusterSetup(LocalValue):
+    """Carries out a proposal. `run` gets the name of a machine, a command, and the input of this command."""
+
+    name: str
+    proposal: Proposal
+    options: Sequence[str]
+    """Further options of `cluster create` for the first node."""
+    node_options: Sequence[str]
+    """Options that every node gets, such as its ports."""
+    run: Callable[[str, Sequence[str], bytes], Ended]
+    say: Callable[[str], None]
+    limit_s: float = READY_LIMIT_S
+
+    def carry_out(self) -> ClusterStatus:
+        """Create, join and start all nodes. Return the status when they are up. Raises StepFailed."""
+        first, *others = nodes = self.proposal.nodes
+        if not first.is_node:
+            networks = (
+                *_options("--network", self.proposal.networks),
+                *_options("--client-network", self.proposal.client_networks),
+            )
+            creating = ("quorate", "cluster", "create", self.name, "--node-name", first.name)
+            self._step(first.machine, (*creating, *networks, *self.options, *self.node_options))
+            self.say(f"{first.name} has created the cluster")
+        for node in (first, *(one for one in others if one.is_node)):  # the database may need all of them
+            self._step(node.machine, START)
+        self._wait(f"{first.name} to start", lambda status: any(one.state == "up" for one in status.nodes))
+        for node in others:
+            if not node.is_node:
+                token = self._step(first.machine, ("quorate", "token", "create", "--quiet", "--valid-for", "1h"))
+                joining = ("quorate", "node", "join", "-", "--node-name", node.name, *self.node_options)
+                self._step(node.machine, joining, token)
+                self._step(node.machine, START)
+                self.say(f"{node.name} has joined")
+        voters = min(len(nodes), 3) if len(nodes) != 2 else 1  # the second of two nodes needs a third vote first
+        return self._wait(
+            "all nodes to be up and to vote",
+            lambda status: (
+                sum(one.state == "up" for one in status.nodes) >= len(nodes) and len(status.store.voters_up) >= voters
+            ),
+        )
+
+    def _step(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:
+        ended = self.run(machine, words, given)
+        if ended.status != 0:
+            raise self._failure(machine, words, _said(ended))
+        return ended.output
+
+    def _wait(self, what: str, holds: Callable[[ClusterStatus], bool]) -> ClusterStatus:
+        machine, words = self.proposal.nodes[0].machine, ("quorate", "status", "--json")
+        end_s = time.monotonic() + self.limit_s
+        self.say(f"waiting for {what}")
+        while True:
+            ended = self.run(machine, words, b"")
+            try:
+                status = decode(ended.output, ClusterStatus, machine)
+                if holds(status):
+                    return status
+                why = "; ".join(one.what for one in status.problems)
+            except Damaged:
+                why = _said(ended)
+            if time.monotonic() >= end_s:
+                raise self._failure(machine, words, f"waited {self.limit_s:.0f} s for {what}. {why}".strip())
+            time.sleep(PAUSE_S)
+
+    def _failure(self, machine: str, words: Sequence[str], why: str) -> StepFailed:
+        command = " ".join(words[:3])
+        return StepFailed(
+            error("setup_step_failed", where=f"node.{machine}", machine=machine, command=command, problem=why)
+        )
+
+
+def _options(option: str, networks: Mapping[str, str]) -> list[str]:
+    return [word for name, address in networks.items() for word in (option, f"{name}={address}")]
+
+
+def _said(ended: Ended) -> str:
+    return " ".join((ended.errors or ended.output).decode(errors="replace").split())[-600:] or ended.words

@@ -1,0 +1,160 @@
+"""The command `quorate add`, which makes a service highly available."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from quorate.cli.secret_files import secret_file_option
+from quorate.cli.session import Session, changes, ignore_agent, not_empty, parse_pairs, print_problem, split_names
+from quorate.cli.terminal import say
+
+if TYPE_CHECKING:
+    from quorate.model.problems import Problem
+    from quorate.output.service_templates import Template
+    from quorate.schema.resources import NewResource
+
+KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "postgresql", "redis")
+"""The options that choose a template. With `--disk` alone, the group has only a disk and perhaps an address."""
+FIRST_START_S: Final = 120.0
+"""The usual time limit. The first start can create a database, or fetch an image."""
+
+
+@click.command()
+@click.argument("name", metavar="NAME")
+@click.argument("properties", nargs=-1, metavar="[PROPERTY=VALUE]...")
+@click.option("--unit", metavar="UNIT", callback=not_empty, help="Run this systemd unit, such as nginx.")
+@click.option("--program", metavar="COMMAND", callback=not_empty, help="Run this command. Needs user=USER.")
+@click.option("--agent", metavar="AGENT", callback=not_empty, help="Run this OCF agent, such as heartbeat:nginx.")
+@click.option("--container", metavar="IMAGE", callback=not_empty, help="Run this image with Podman.")
+@click.option("--vm", metavar="FILE", callback=not_empty, help="Run the virtual machine in this XML file.")
+@click.option("--share", metavar="FOLDER", callback=not_empty, help="Share this folder over NFS. Needs clients=NET.")
+@click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
+@click.option("--redis", is_flag=True, help="Create a Redis with replicas. Needs a password.")
+@click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="Clients reach the service here.")
+@click.option(
+    "--health-check", metavar="CHECK", callback=not_empty, help="Such as http://ADDRESS/ or tcp://ADDRESS:80."
+)
+@click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this shared disk first.")
+@click.option("--mount-point", metavar="FOLDER", callback=not_empty, help="Mount the disk here.")
+@click.option("--file-system", metavar="KIND", callback=not_empty, help="File system of the disk. Default: ext4.")
+@click.option("--preferred", default="", metavar="NODE,NODE", callback=not_empty, help="Run here if possible.")
+@click.option("--possible-owner", default="", metavar="NODE,NODE", callback=not_empty, help="Run only here.")
+@click.option("--no-start", is_flag=True, help="Leave the new group offline.")
+@secret_file_option
+@ignore_agent
+@changes
+def add(
+    session: Session,
+    /,
+    name: str,
+    properties: tuple[str, ...],
+    preferred: str,
+    possible_owner: str,
+    no_start: bool,
+    secrets: tuple[str, ...],
+    ignore_agent: bool,
+    **options: str | bool | None,
+) -> None:
+    r"""Make a service highly available.
+
+    The command creates the group NAME with the resources server, address and disk, starts it, and waits. Properties are
+    those of the server: see `quorate type show TYPE`.
+
+    \b
+    Examples:
+      quorate add web --unit nginx --address 192.0.2.10/24
+      quorate add db --postgresql --address 192.0.2.11/24
+    """
+    from quorate.cli.node_checks import node_warnings, with_findings
+    from quorate.model.base import replace
+    from quorate.model.problems import Refused
+    from quorate.output.service_templates import NODE, changes_of
+    from quorate.schema.can_run import question_about
+    from quorate.schema.changes import SeveralChanges
+
+    template, answers = _answers({f"--{key.replace('_', '-')}": value for key, value in options.items() if value})
+    answers |= {"name": name, "start": "no" if no_start else "yes"}
+    answers |= {NODE + node: "first" for node in split_names(preferred)}
+    owners = split_names(possible_owner)
+    resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
+    resources = _with_properties(resources, properties, secrets)
+    found = tuple(one for resource in resources for one in node_warnings(session, question_about(resource)))
+    if not (no_start or session.preview):
+        is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
+        session.wait_s = FIRST_START_S if is_usual else session.timeout_s
+        if not session.as_json:
+            say(f"creating and starting {name}: {', '.join(one.name for one in resources)}", err=True)
+    request = SeveralChanges(changes=changes_of(answers, resources), title=name)
+    try:
+        changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)
+    except Refused as refused:
+        raise Refused([_placed(one, resources) for one in refused.problems]) from None
+    changed = with_findings(changed, found)
+    if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
+        session.finish(changed, "created", failed=f"created, but it does not start; see: quorate logs {name}/server")
+    for problem in changed.warnings:
+        print_problem(problem)
+    _say_next(session, name, answers.get("address", ""), is_started=not no_start)
+
+
+def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
+    """Return the template that these options choose, and their values as answers to its questions. Raise Refused."""
+    from quorate.model.problems import Refused, error
+    from quorate.output.service_templates import TEMPLATES
+
+    chosen = [kind for kind in KINDS if f"--{kind}" in given] or ["disk"] * ("--disk" in given)
+    if len(chosen) != 1:
+        raise Refused([error("service_kind_unclear", options=", ".join(f"--{kind}" for kind in (*KINDS, "disk")))])
+    (template,) = (one for one in TEMPLATES if one.key == chosen[0])
+    asked = {one.option: one.name for other in (*TEMPLATES, template) for one in other.questions}
+    needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
+    if given.keys() & {"--disk", "--mount-point", "--file-system"}:
+        needed += ["--disk", "--mount-point"]
+    command = click.get_current_context().command_path
+    if missing := [option for option in dict.fromkeys(needed) if option not in given]:
+        raise Refused([error("option_missing", command=command, option=option) for option in missing])
+    return template, {asked[option]: value for option, value in given.items() if isinstance(value, str)}
+
+
+def _with_properties(
+    resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
+) -> tuple[NewResource, ...]:
+    """Return the resources, of which the server has these properties. Without a server, the disk has them."""
+    from quorate.cli.resource_settings import finder_of_type, resource_properties
+    from quorate.model.base import replace
+    from quorate.output.service_templates import SERVER
+
+    main = next((one for one in resources if one.name == SERVER), resources[0])
+    private, common = resource_properties(properties, secrets, {}, finder_of_type(main.type))
+    changed = replace(
+        main,
+        properties=main.properties | private,
+        common=main.common | common,
+        secrets=tuple(parse_pairs("--secret-file", secrets)),
+    )
+    return tuple(changed if one is main else one for one in resources)
+
+
+def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
+    """Return a problem that names the resource instead of the number of its change."""
+    from quorate.model.base import replace
+
+    names = {str(number): one.name for number, one in enumerate(resources, 1)}
+    return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
+
+
+def _say_next(session: Session, name: str, address: str, *, is_started: bool) -> None:
+    from shlex import quote
+
+    from quorate.schema.objects import GroupView
+
+    if not is_started:
+        say(f"{name} is created, and offline")
+        return say(f"next: quorate group start {quote(name)} --wait")
+    owner = session.fetch(GroupView, "groups", name).owner
+    say(f"{name} runs on {owner}" + (f", at {address.partition('/')[0]}" if address else ""))
+    return say(f"next: see it with quorate status, and test a failover with quorate drill kill {owner}")

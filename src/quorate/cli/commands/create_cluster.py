@@ -1,0 +1,259 @@
+"""The command `quorate cluster create`: for this machine alone, or for several machines over ssh."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from quorate.cli.exit_statuses import Exit
+from quorate.cli.other_machines import Ssh, machine_of, measure, say_step, ssh_options
+from quorate.cli.questions import ask
+from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem, refuse_options
+from quorate.cli.terminal import say, say_json
+from quorate.core.authority.timings import PROFILES
+from quorate.model.shown_text import counted
+from quorate.runtime.own_programs import start_command
+
+if TYPE_CHECKING:
+    from quorate.core.validation.proposal import Proposal
+    from quorate.node.setup.create import SetupOptions
+
+STEP_LIMIT_S: Final = 300.0
+"""The longest time for one command on a machine. A join can wait for an eviction."""
+
+port_option = click.option(
+    "--port",
+    "ports",
+    multiple=True,
+    metavar="NAME=PORT",
+    help="Defaults: api=7400, heartbeat=7401, client=7402, peer=7403.",
+)
+node_name_option = click.option(
+    "--node-name", default="", callback=not_empty, metavar="NAME", help="Name of this node. Default: its host name."
+)
+
+
+@click.command()
+@click.argument("name", metavar="NAME")
+@click.argument("hosts", nargs=-1, metavar="[HOST]...")
+@click.option(
+    "--network",
+    "networks",
+    multiple=True,
+    metavar="NAME=ADDR/PREFIX",
+    help="Network between the nodes. Repeat it for more. Default: all that the machines share.",
+)
+@click.option(
+    "--client-network", "client_networks", multiple=True, metavar="NAME=ADDR/PREFIX", help="Network without heartbeats."
+)
+@click.option(
+    "--profile",
+    type=click.Choice(tuple(PROFILES)),
+    default="default",
+    metavar="PROFILE",
+    help="Timings: default, fast (one switch, fast disks) or wide (distant sites).",
+)
+@click.option("--address", default="", callback=not_empty, metavar="ADDRESS", help="The cluster's own address.")
+@click.option(
+    "--fabric-prefix",
+    default="",
+    callback=not_empty,
+    metavar="SUBNET",
+    help="Subnet for the database's own addresses. Default: a part of 100.64.0.0/10.",
+)
+@click.option("--no-fabric", is_flag=True, help="Use this if routers are between the nodes.")
+@port_option
+@node_name_option
+@click.option("--no-check", is_flag=True, help="Go on even if a check of a machine fails.")
+@click.option("--yes", is_flag=True, help="Do not ask before the machines are changed.")
+@ssh_options
+@local
+def create(
+    session: Session,
+    name: str,
+    hosts: tuple[str, ...],
+    networks: tuple[str, ...],
+    client_networks: tuple[str, ...],
+    profile: str,
+    address: str,
+    fabric_prefix: str,
+    no_fabric: bool,
+    ports: tuple[str, ...],
+    node_name: str,
+    no_check: bool,
+    yes: bool,
+    ssh: str,
+    sudo: bool,
+) -> None:
+    r"""Create a cluster.
+
+    With HOSTs, the command checks these machines over ssh, proposes names and networks, asks once, and starts all
+    nodes. After an interruption, run it again: it goes on.
+
+    Without HOST, this machine becomes the first node.
+
+    \b
+    Examples:
+      quorate cluster create alpha root@n1 root@n2 root@n3
+      quorate cluster create alpha --network a=10.77.1.1/24
+    """
+    from quorate.node.setup.create import SetupOptions
+
+    options = SetupOptions(
+        name=name,
+        node_name=node_name or short_host_name(),
+        networks=parse_pairs("--network", networks),
+        client_networks=parse_pairs("--client-network", client_networks),
+        profile=profile,
+        fabric_prefix=fabric_prefix,
+        fabric=not no_fabric,
+        ports=numbers("--port", ports),
+        check_addresses=not no_check,
+        address=address,
+    )
+    if hosts:
+        refuse_options("with names of machines", "node_name")
+        _on_machines(session, options, hosts, Ssh(ssh, sudo), is_confirmed=yes)
+    else:
+        refuse_options("without names of machines", "ssh", "sudo", "yes")
+        _on_this_machine(session, options)
+
+
+def _on_this_machine(session: Session, options: SetupOptions) -> None:
+    from quorate.model.base import replace, with_all_fields
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.setup.create import create_cluster
+    from quorate.node.setup.progress import SetupProgress
+    from quorate.node.validation.facts import own_interfaces
+
+    def report(progress: SetupProgress) -> None:
+        if session.as_json:
+            say_json(with_all_fields(progress), err=True)
+        elif progress.type == "end" and progress.severity == "info":
+            say_step(f"{progress.percent:3} %  {progress.phase}: done")
+
+    own = [one for one in own_interfaces() if ":" not in one and one not in options.client_networks.values()]
+    if not options.networks and len(own) == 1:  # with more, only the other machines could show which ones are shared
+        options = replace(options, networks={"a": own[0]})
+    replica, warnings = create_cluster(FilePaths.from_environment(), options, report)
+    if session.as_json:
+        return session.print_json(replica)
+    for problem in warnings:
+        print_problem(problem)
+    say(f"cluster {options.name} is created, and this machine is its node {options.node_name}")
+    _say_timings(options.profile)
+    say(f"next: start this node: {start_command()}")
+    return say("then, for each further node: quorate token create")
+
+
+def _on_machines(
+    session: Session, options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh, *, is_confirmed: bool
+) -> None:
+    from quorate.cli.cluster_setup import ClusterSetup, StepFailed
+    from quorate.model.problems import Refused, error
+    from quorate.runtime.child_programs import ChildProgram, Ended
+
+    proposal = _checked_proposal(options, hosts, ssh)
+    if any(not node.is_node for node in proposal.nodes) and not is_confirmed:
+        verb = "Add the new nodes to" if proposal.nodes[0].is_node else "Create"
+        if ask(f"{verb} cluster {options.name}? (yes/no)", "--yes").casefold() not in {"y", "yes"}:
+            raise Refused([error("setup_not_confirmed")])
+    logins = {machine_of(host): host for host in hosts}
+
+    def run(machine: str, words: Sequence[str], given: bytes) -> Ended:
+        try:
+            return ChildProgram(ssh.on(logins[machine], words), limit_s=STEP_LIMIT_S, input=given).run_blocking()
+        except OSError as problem:
+            return Ended(None, b"", b"", str(problem))
+
+    first = [
+        *("--profile", options.profile),
+        *(("--address", options.address) if options.address else ()),
+        *(("--fabric-prefix", options.fabric_prefix) if options.fabric_prefix else ()),
+        *(() if options.fabric else ("--no-fabric",)),
+    ]
+    each = [f"--port={name}={port}" for name, port in options.ports.items()]
+    try:
+        status = ClusterSetup(options.name, proposal, first, each, run, say_step).carry_out()
+    except StepFailed as failed:
+        session.fail([failed.problem], Exit.FAILED)
+    if session.as_json:
+        return session.print_json(status)
+    for problem in status.problems:
+        print_problem(problem)
+    say(f"cluster {status.name} runs on {', '.join(node.name for node in status.nodes)}")
+    _say_timings(status.profile)
+    if len(status.nodes) == 2:
+        say("two nodes need a third vote to survive the loss of one: quorate quorum set")
+    return say("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")
+
+
+def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -> Proposal:
+    """Validate the machines, and print what would be made of them. Raise Refused."""
+    import asyncio
+    import ipaddress
+    from collections import Counter
+
+    from quorate.control.execution.names import name_problems
+    from quorate.core.validation.proposal import propose
+    from quorate.core.validation.report import make_report
+    from quorate.model.problems import Refused, Severity, error
+    from quorate.output.validation import problems_of
+
+    twice = [name for name, count in Counter(map(machine_of, hosts)).items() if count > 1]
+    problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
+    if problems := problems + name_problems(options.name, "name"):
+        raise Refused(problems)
+    measured = asyncio.run(measure(hosts, ssh))
+    found = [one for one in problems_of(make_report(measured, "")) if one.code != "validation_machine_is_node"]
+    errors = [one for one in found if one.severity is Severity.ERROR]
+    if measured.silent or (errors and options.check_addresses):
+        raise Refused(errors)
+    proposal = propose(options.name, measured, options.networks, options.client_networks)
+    names = [name_problems(node.name, f"node.{node.machine}", host=True) for node in proposal.nodes]
+    if any(names):
+        raise Refused([one for own in names for one in own])
+    for problem in found:
+        print_problem(problem)
+    nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)
+    say_step("")
+    say_step(f"{counted(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
+    for use, networks in (("heartbeats and clients", proposal.networks), ("clients only", proposal.client_networks)):
+        for name, address in networks.items() if not proposal.nodes[0].is_node else ():
+            say_step(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")
+    return proposal
+
+
+def _say_timings(profile: str) -> None:
+    from quorate.node.setup.create import VIRTUAL_LEASE_S, is_virtual_machine
+
+    timings = PROFILES[profile]
+    say(
+        f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stands still for "
+        f"{timings.lease_s:g} s counts as lost"
+    )
+    if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():
+        say("virtual machines stand still for snapshots; if a slower takeover is acceptable:")
+        say(f"  quorate cluster set lease_ms={VIRTUAL_LEASE_S * 1000}")
+
+
+def short_host_name() -> str:
+    """Return the host name of this machine without its domain."""
+    import socket
+
+    return socket.gethostname().partition(".")[0]
+
+
+def numbers(option: str, given: tuple[str, ...]) -> dict[str, int]:
+    """Return the numbers of `NAME=NUMBER` options by their names. Raise Refused."""
+    from quorate.model.problems import Refused, error, quoted
+
+    pairs = parse_pairs(option, given, "NAME=NUMBER")
+    wrong = {name: text for name, text in pairs.items() if not text.isdigit()}
+    if wrong:
+        raise Refused(
+            [error("number_form", option=option, name=name, value=quoted(text)) for name, text in wrong.items()]
+        )
+    return {name: int(text) for name, text in pairs.items()}

@@ -1,0 +1,54 @@
+"""Ask the nodes if they could run a resource, before a command creates or changes it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from quorate.model.base import replace
+
+if TYPE_CHECKING:
+    from quorate.cli.session import Session
+    from quorate.model.problems import Problem
+    from quorate.schema.can_run import CanRunRequest
+    from quorate.schema.changes import ChangeResponse
+
+NODES_LIMIT_S: Final = 4.0
+"""Seconds until the resource is created without the answers of the nodes. The cluster waits less long for them."""
+
+
+def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
+    """Return the answer with what the nodes have found, in the place of less exact warnings about the same."""
+    told = {("type_misses_something", one.where) for one in found}
+    told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
+    others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
+    return replace(changed, warnings=(*found, *others))
+
+
+def node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, ...]:
+    """Ask the nodes if they could run a resource. Return what they lack.
+
+    Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why.
+    """
+    from quorate.client.errors import NotNow, OutcomeUnknown
+    from quorate.model.problems import Refused, warning
+    from quorate.model.resources.node_check import PATH_SAFE
+    from quorate.schema.can_run import CanRunAnswer
+
+    try:
+        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
+    except (Refused, NotNow, OutcomeUnknown):
+        return ()
+    found = [
+        warning("path_unsafe_on_nodes", where=f"properties.{one.property}", finding=one.what)
+        if one.code == PATH_SAFE
+        else warning(
+            "node_check_failed",
+            where="type" if one.property == "type" else f"properties.{one.property}",
+            finding=one.what,
+        )
+        for one in answer.checks
+        if not one.passed
+    ]
+    if answer.silent:
+        found.append(warning("nodes_not_checked", nodes=", ".join(answer.silent)))
+    return tuple(found)

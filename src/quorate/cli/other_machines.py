@@ -1,0 +1,91 @@
+"""Reach machines over ssh that need not be nodes: to validate them, and to make a cluster of them."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import socket
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import click
+
+from quorate.cli.session import not_empty
+from quorate.cli.terminal import say
+from quorate.runtime.own_programs import python_module
+
+if TYPE_CHECKING:
+    from quorate.core.validation.measurements import Measurements
+    from quorate.node.validation.joining import RunningCluster
+
+SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
+"""The default command that runs another command on a machine. With BatchMode, ssh never asks a question."""
+
+
+def ssh_options(function: Callable[..., None]) -> Callable[..., None]:
+    """Add the options that say how a command reaches each HOST."""
+    sudo = click.option("--sudo", is_flag=True, help="Become root on each HOST, without a password.")
+    words = "Use this command instead of ssh."
+    return sudo(click.option("--ssh", default=SSH, callback=not_empty, metavar="COMMAND", help=words)(function))
+
+
+class Ssh(NamedTuple):
+    """How commands reach other machines."""
+
+    command: str
+    uses_sudo: bool
+
+    def on(self, host: str, words: Sequence[str]) -> tuple[str, ...]:
+        """Return the command that runs another one on a host, such as root@n1. This machine needs no ssh."""
+        sudo = ("sudo", "-n") if self.uses_sudo else ()
+        if machine_of(host) in {socket.gethostname(), "localhost"} and (host == machine_of(host) or os.geteuid() == 0):
+            own = python_module("quorate", *words[1:]) if words[0] == "quorate" else words
+            return (*(sudo if os.geteuid() else ()), *own)
+        return (*shlex.split(self.command), host, "--", *sudo, *map(shlex.quote, words))
+
+
+def machine_of(host: str) -> str:
+    """Return the name of the machine in `USER@NAME`."""
+    return host.rpartition("@")[2]
+
+
+def say_step(text: str) -> None:
+    """Print what a long command does at the moment."""
+    say(text, err=True)
+
+
+def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the options of `quorate validate` for these shared folders and disks."""
+    return tuple(word for path in storage for word in ("--storage", path))
+
+
+def answer_words(storage: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the words after `quorate` with which a machine takes part in a validation, over its input and output."""
+    return ("validate", "--answer", *storage_options(storage))
+
+
+async def measure(
+    hosts: tuple[str, ...],
+    ssh: Ssh,
+    storage: tuple[str, ...] = (),
+    cluster: RunningCluster | None = None,
+    *,
+    reserve: bool = False,
+) -> Measurements:
+    """Measure these machines and the networks between them. Without `hosts`, measure this machine."""
+    from quorate.core.validation.measurements import Measurements
+    from quorate.model.base import replace
+    from quorate.node.config.paths import FilePaths
+    from quorate.node.config.settings import load
+    from quorate.node.validation.answering import machine_facts
+    from quorate.node.validation.asking import measure_machines
+    from quorate.node.validation.conversation import run_command
+
+    file_paths = FilePaths.from_environment()
+    if not hosts:
+        facts = await machine_facts(file_paths, storage)
+        return Measurements(machines={socket.gethostname(): facts}, storage=dict.fromkeys(storage, ""))
+    openings = {machine_of(host): run_command(ssh.on(host, ("quorate", *answer_words(storage)))) for host in hosts}
+    settings = load(file_paths.settings)
+    measured = await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
+    return replace(measured, logins={machine_of(host): host for host in hosts})

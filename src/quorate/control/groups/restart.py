@@ -1,0 +1,101 @@
+"""Commands that restart a group or a resource on its node.
+
+A restart is one request that the owner carries out. So nothing stays offline if the command is interrupted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.lookup import find_group, find_resource, require
+from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.groups.group import group_online, owner_problems
+from quorate.control.groups.maintenance import maintenance_problems
+from quorate.control.groups.requirements import locked_problems, online_problems
+from quorate.control.groups.resource import resource_online, with_dependents
+from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
+from quorate.control.groups.writes import change_group_intent
+from quorate.core.cluster_view import ClusterView
+from quorate.model.base import replace
+from quorate.model.problems import Refused, has_errors
+from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupSpec, ResourceSpec, should_be_online
+
+
+def restart_group(
+    view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
+) -> Change[ChangeResult]:
+    """Stop all resources of a group and start them again. A group of which nothing runs is only started."""
+    spec = require(find_group, view, name)
+    members = view.resources_of.get(spec.id, {})
+    if not any(_runs(view, one) for one in members.values()):
+        return group_online(view, name, change_context, ignore_locked=ignore_locked)
+    return _restart(view, spec, members, change_context, ignore_locked=ignore_locked)
+
+
+def restart_resource(
+    view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
+) -> Change[ChangeResult]:
+    """Stop a resource and start it again, with those that depend on it. If it does not run, it is only started."""
+    spec = require(find_resource, view, name)
+    if not _runs(view, spec):
+        return resource_online(view, name, change_context, ignore_locked=ignore_locked)
+    return _restart(view, spec, {spec.id: spec}, change_context, ignore_locked=ignore_locked)
+
+
+def _runs(view: ClusterView, spec: ResourceSpec) -> bool:
+    return should_be_online(spec, view.intent(spec.group)) and resource_fact(view, spec).state not in STOPPED_STATES
+
+
+def _restart(
+    view: ClusterView,
+    about: GroupSpec | ResourceSpec,
+    resources: Mapping[str, ResourceSpec],
+    change_context: ChangeContext,
+    *,
+    ignore_locked: bool,
+) -> Change[ChangeResult]:
+    """Refuse the restart of what could not start again."""
+    group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
+    intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
+    running = [one for one in resources.values() if _runs(view, one)]
+    affected = {one.id: one for spec in running for one in with_dependents(spec, members)}
+    problems = [*owner_problems(view, group), *maintenance_problems(view, group, change_context.at_s)]
+    problems += not_online_problems(view, running[0], frozenset({"online", "starting", "stopping"}))
+    for one in affected.values():
+        problems += online_problems(view, one, change_context.types)
+    problems += [] if ignore_locked else locked_problems(view, affected.values())
+    if assignment is None or has_errors(problems):
+        raise Refused(problems)
+    own = change_context.audit_id
+    request = FailRequest(id=own, number=assignment.number, author=change_context.author, is_restart=True)
+    wanted = replace(
+        intent,
+        fail={**intent.fail, **{one.id: request for one in running}},
+        clear_failures=intent.clear_failures + 1,
+        resource_maintenance=without_maintenance(intent, *affected),
+    )
+    return change_group_intent(view, about, wanted, change_context, "restart", operation=own)
+
+
+def restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
+    """Return the maker of the condition that the owner has stopped everything, and that `online` holds again."""
+
+    def until(_: ClusterView, done: ChangeResult) -> Condition:
+        is_online = online(done.id)
+
+        def check(view: ClusterView) -> Outcome:
+            group = view.resources[done.id].record.group if done.id in view.resources else done.id
+            assignment, members = assignment_of(view, group), view.resources_of.get(group, {})
+            is_waiting = assignment is not None and any(
+                (request.id, request.number) == (done.operation, assignment.number)
+                and resource in members
+                and resource_fact(view, members[resource]).fail_request != request.id
+                for resource, request in view.intent(group).fail.items()
+            )
+            return "pending" if is_waiting else is_online(view)
+
+        return check
+
+    return until

@@ -1,0 +1,52 @@
+"""Switch a node off with its fence devices, because somebody asks for it.
+
+This gives no proof. The other nodes notice the loss as after any power loss, and then get their own proof.
+"""
+
+from __future__ import annotations
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited
+from quorate.control.execution.context import Context
+from quorate.control.execution.lookup import find_node, require
+from quorate.control.execution.secret_values import decrypt_secrets
+from quorate.core.cluster_view import ClusterView
+from quorate.core.fencing.targets import action_in, agent_inputs, levels_of
+from quorate.model.fencing import FenceAction, FenceDevice
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, Refused, error
+from quorate.ports.secret_keys import CannotOpen
+from quorate.runtime.threads import in_thread
+
+
+def record_request(view: ClusterView, name: str, asked: int, change_context: ChangeContext) -> Change[ChangeResult]:
+    """Write the request into the history. So a node without a majority fences nobody. `asked` is the node that acts."""
+    node = require(find_node, view, name)
+    problems = [] if levels_of(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
+    problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == asked else []
+    if problems:
+        raise Refused(problems)
+    answer = ChangeResult(id=str(node.node), name=node.name)
+    return audited(Change(guards=(), writes=(), answer=answer), change_context, "fence", "node")
+
+
+async def call_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
+    """Try one level of fence devices after the other. Return their failures; nothing if one level has succeeded."""
+    problems = list[Problem]()
+    for level in levels_of(context.view, node.node):
+        for device in level:
+            if why := await _failure_of(context, device, node, action_in(level, device)):
+                problems.append(error("fence_call_failed", where="node", device=device.name, node=node.name, why=why))
+                break
+        else:
+            return ()
+    return tuple(problems)
+
+
+async def _failure_of(context: Context, device: FenceDevice, node: NodeSpec, action: FenceAction) -> str:
+    try:
+        secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
+    except CannotOpen as problem:
+        return str(problem)
+    inputs = agent_inputs(device, secrets, node.node, node.name, action)
+    answer = await context.agents.call(device.agent, inputs, float(device.timeout_s))
+    return "" if answer.status == 0 else answer.words or f"exit status {answer.status}"

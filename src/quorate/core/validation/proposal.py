@@ -1,0 +1,89 @@
+"""Propose a cluster for machines that were measured: the names of its nodes, and its networks."""
+
+from __future__ import annotations
+
+import ipaddress
+import string
+from collections.abc import Mapping
+
+from quorate.core.validation.measurements import Measurements, place
+from quorate.core.validation.networks import common_networks
+from quorate.model.base import LocalValue
+from quorate.model.problems import Problem, Refused, error, quoted
+
+
+class ProposedNode(LocalValue):
+    """One machine of the cluster."""
+
+    machine: str
+    name: str
+    is_node: bool
+    """True if an earlier run has made the machine a node of this cluster."""
+
+
+class Proposal(LocalValue):
+    """What `cluster create` would make. The first node creates the cluster, and the others join it."""
+
+    nodes: tuple[ProposedNode, ...]
+    networks: Mapping[str, str]
+    """The address of the first node on each network between the nodes, with its prefix length."""
+    client_networks: Mapping[str, str]
+
+
+def propose(
+    cluster: str, measured: Measurements, networks: Mapping[str, str], client_networks: Mapping[str, str]
+) -> Proposal:
+    """Return the proposal for machines that have all answered. Raises Refused.
+
+    `networks` and `client_networks` are the subnets that people have chosen, by their names. Without `networks`, the
+    nodes use every other subnet in which all machines reach each other.
+    """
+    machines = measured.machines
+    problems = [
+        error("machine_in_other_cluster", where=place(machine), machine=machine, cluster=facts.cluster)
+        for machine, facts in machines.items()
+        if facts.cluster not in {"", cluster}
+    ]
+    found = (
+        ProposedNode(machine, machines[machine].host_name.partition(".")[0], bool(machines[machine].cluster))
+        for machine in measured.logins
+    )
+    nodes = tuple(sorted(found, key=lambda node: not node.is_node))
+    first = nodes[0].machine
+    common = {subnet: at[first] for subnet, at in common_networks(machines).items() if at.keys() == machines.keys()}
+    if len(machines) == 1:
+        own = (ipaddress.ip_interface(f"{one.address}/{one.prefix_length}") for one in machines[first].addresses)
+        common = {str(one.network): str(one.ip) for one in own if one.network.num_addresses > 1}
+    for_clients, for_nodes = _chosen(client_networks, common, problems), _chosen(networks, common, problems)
+    if not networks:
+        broken = {path.network for path in measured.paths if not path.received or path.blocked_ports}
+        usable = [subnet for subnet in common if subnet not in {*broken, *for_clients.values()}]
+        # Temporary IPv6 addresses come and go, and a second subnet on the same cable adds no safety.
+        usable = [subnet for subnet in usable if ":" not in subnet] or usable
+        names = (name for name in string.ascii_lowercase if name not in for_clients)
+        for_nodes = dict(zip(names, usable, strict=False))
+        if not usable and not nodes[0].is_node:
+            problems.append(error("validation_no_common_network", machines=", ".join(machines)))
+    if problems:
+        raise Refused(problems)
+    own_addresses = (
+        {name: f"{common[subnet]}/{subnet.partition('/')[2]}" for name, subnet in subnets.items()}
+        for subnets in (for_nodes, for_clients)
+    )
+    return Proposal(nodes, *own_addresses)
+
+
+def _chosen(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
+    """Return the subnets that people have named. Add a problem for each one in which not all machines are."""
+    found = {}
+    for name, text in given.items():
+        try:
+            subnet = str(ipaddress.ip_interface(text).network)
+        except ValueError:
+            subnet = ""
+        if subnet in common:
+            found[name] = subnet
+        else:
+            known = ", ".join(common) or "none"
+            problems.append(error("subnet_not_common", where=f"network.{name}", given=quoted(text), known=known))
+    return found

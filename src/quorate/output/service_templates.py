@@ -1,0 +1,340 @@
+"""The templates of `quorate add` and of the console's assistant: their questions, and the changes that they lead to."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Mapping
+from typing import Final
+from urllib.parse import quote
+
+from quorate.model.base import LocalValue, replace, with_all_fields
+from quorate.model.problems import Problem, error, quoted
+from quorate.model.resources.properties import PropertyValue
+from quorate.schema.changes import ChangeRequest
+from quorate.schema.configuration import Configuration, GroupEntry, ResourceEntry
+from quorate.schema.groups import NewGroup
+from quorate.schema.resources import NewResource
+
+Answers = Mapping[str, str]
+NODE: Final = "node:"
+"""The beginning of the name of the field that says what a node is for this service."""
+
+
+class Question(LocalValue):
+    """One question of the assistant. Problems with the property of the same name appear beside it."""
+
+    name: str
+    words: str
+    hint: str = ""
+    default: str = ""
+    values: tuple[tuple[str, str], ...] = ()
+    is_optional: bool = False
+    option: str = ""
+    """The option of `quorate add` that gives the answer. Without one, the command takes `NAME=VALUE`."""
+    is_secret: bool = False
+
+
+class Template(LocalValue):
+    """One kind of service. `quorate add` has an option with the name `key`."""
+
+    key: str
+    title: str
+    words: str
+    questions: tuple[Question, ...]
+    resources: Callable[[Answers], tuple[NewResource, ...]]
+    """Return the resources of the group, each after those that it depends on."""
+
+
+SERVER: Final = "server"
+"""The name of the resource that does the work. The others are called `address` and `disk`."""
+_NAME: Final = Question("name", "Name", "of the group")
+_ADDRESS: Final = Question(
+    "address",
+    "Address",
+    "clients reach the service here, on whichever node it runs, such as 192.0.2.10/24; empty: no address",
+    is_optional=True,
+    option="--address",
+)
+_HEALTH: Final = Question(
+    "health_check",
+    "Health check",
+    "such as http://192.0.2.96:8080/health or tcp://192.0.2.96:5432; empty: none",
+    is_optional=True,
+    option="--health-check",
+)
+_DISK: Final = (
+    Question("device", "Disk", "a name below /dev/disk/by-id, or SERVER:/FOLDER", option="--disk"),
+    Question("mount_point", "Mount point", "the folder where the file system is mounted", option="--mount-point"),
+    Question(
+        "file_system",
+        "File system",
+        "",
+        "ext4",
+        tuple((kind, kind) for kind in ("ext4", "xfs", "btrfs", "nfs", "cifs", "sshfs")),
+        option="--file-system",
+    ),
+)
+
+
+def _resource(
+    answers: Answers, name: str, kind: str, needs: tuple[NewResource, ...], properties: Mapping[str, PropertyValue]
+) -> NewResource:
+    """Return a resource of the service. It depends on the resources `needs`."""
+    return NewResource(
+        name=name,
+        group=answers.get("name", ""),
+        type=kind,
+        properties={key: value for key, value in properties.items() if value},
+        common={"health_check": answers["health_check"]} if name == SERVER and answers.get("health_check") else {},
+        depends_on=" and ".join(f"[{one.name}]" for one in needs),
+        possible_owners=_possible_owners(answers),
+    )
+
+
+def _given(answers: Answers, *names: str) -> dict[str, PropertyValue]:
+    return {name: answers.get(name, "") for name in names}
+
+
+def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[NewResource, ...]:
+    """Return the address of the service, or nothing if it has none."""
+    address, _, prefix = answers.get("address", "").strip().partition("/")
+    bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
+    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits})
+    return (made,) if address else ()
+
+
+def _disk(answers: Answers) -> tuple[NewResource, ...]:
+    """Return the file system of the service, or nothing if it has none."""
+    made = _resource(answers, "disk", "file_system", (), _given(answers, *(one.name for one in _DISK)))
+    return (made,) if answers.get("device") else ()
+
+
+def _server(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
+    """Return disk, address and server, in the order in which they start."""
+    first = (*_disk(answers), *_address(answers))
+    return (*first, _resource(answers, SERVER, kind, first, properties))
+
+
+def _unit(answers: Answers) -> tuple[NewResource, ...]:
+    return _server(answers, f"systemd:{answers.get('type', '').removesuffix('.service')}", {})
+
+
+def _agent(answers: Answers) -> tuple[NewResource, ...]:
+    pairs = (word.partition("=") for word in _parameter_words(answers))
+    agent = answers.get("type", "").removeprefix("ocf:")
+    kind = f"ocf:{agent}" if ":" in agent else f"ocf:heartbeat:{agent}"
+    return _server(answers, kind, {name: value for name, _, value in pairs})
+
+
+def _virtual_machine(answers: Answers) -> tuple[NewResource, ...]:
+    domain = answers.get("domain") or answers.get("name", "")
+    return _server(answers, "virtual_machine", {**_given(answers, "definition"), "domain": domain})
+
+
+def _share(answers: Answers) -> tuple[NewResource, ...]:
+    """The address starts last, so that clients wait instead of getting errors."""
+    clients: PropertyValue = [*answers.get("clients", "").replace(",", " ").split()]
+    disk = _disk(answers)
+    server = _resource(answers, SERVER, "nfs_share", disk, {**_given(answers, "folder"), "clients": clients})
+    return (*disk, server, *_address(answers, (server,)))
+
+
+def _redis(answers: Answers) -> tuple[NewResource, ...]:
+    """Redis acknowledges a change before a replica has it, so a failover must be allowed to lose some."""
+    *first, server = _server(answers, "redis", _given(answers, "password"))
+    return (*first, replace(server, common={**server.common, "acceptable_loss": "any"}))
+
+
+def _parameter_words(answers: Answers) -> list[str]:
+    text = answers.get("parameters", "")
+    try:
+        return shlex.split(text)
+    except ValueError:  # somebody is still typing a quoted value
+        return text.split()
+
+
+def answer_problems(template: Template, answers: Answers) -> tuple[Problem, ...]:
+    """Return what is wrong with the answers, as far as the cluster cannot say it: missing and unreadable ones."""
+    missing = [
+        error("answer_missing", where=one.name)
+        for one in template.questions
+        if not one.is_optional and not answers.get(one.name, one.default).strip()
+    ]
+    words = _parameter_words(answers) if template.key == "agent" else ()
+    wrong = [word for word in words if not word.partition("=")[0] or "=" not in word]
+    return (*missing, *(error("agent_parameter_form", where="parameters", word=quoted(word)) for word in wrong[:1]))
+
+
+TEMPLATES: Final = (
+    Template(
+        "unit",
+        "systemd unit",
+        "The cluster starts a service that is installed on the nodes, such as nginx.",
+        (_NAME, Question("type", "Unit", "its name without .service", option="--unit"), _ADDRESS, _HEALTH),
+        _unit,
+    ),
+    Template(
+        "program",
+        "Program",
+        "The cluster starts a command, and watches it.",
+        (
+            _NAME,
+            Question("command_line", "Command", "must stay in the foreground", option="--program"),
+            Question("user", "User", "of the operating system, as whom the program runs"),
+            _ADDRESS,
+            _HEALTH,
+        ),
+        lambda answers: _server(answers, "generic_application", _given(answers, "command_line", "user")),
+    ),
+    Template(
+        "agent",
+        "OCF agent",
+        "The cluster uses an agent that was written for Pacemaker.",
+        (
+            _NAME,
+            Question("type", "Agent", "its provider and name, such as heartbeat:nginx", option="--agent"),
+            Question("parameters", "Parameters", "such as configfile=/etc/nginx/web.conf port=80", is_optional=True),
+            _ADDRESS,
+            _HEALTH,
+        ),
+        _agent,
+    ),
+    Template(
+        "container",
+        "Container",
+        "The cluster runs an image with Podman.",
+        (
+            _NAME,
+            Question("image", "Image", "such as docker.io/library/nginx:1.27", option="--container"),
+            _ADDRESS,
+            _HEALTH,
+        ),
+        lambda answers: _server(answers, "container", _given(answers, "image")),
+    ),
+    Template(
+        "vm",
+        "Virtual machine",
+        "The cluster runs a virtual machine of libvirt.",
+        (
+            _NAME,
+            Question("definition", "Definition", "a file on every node, made with virsh dumpxml", option="--vm"),
+            Question("domain", "Name in libvirt", "empty: the name of the group", is_optional=True),
+            _HEALTH,
+        ),
+        _virtual_machine,
+    ),
+    Template(
+        "disk",
+        "Disk and service",
+        "A file system on a shared disk moves with the service that uses it.",
+        (
+            _NAME,
+            *_DISK,
+            Question("type", "systemd unit", "that uses the disk; empty: add it later", "", (), True, "--unit"),
+            _ADDRESS,
+            _HEALTH,
+        ),
+        lambda answers: _unit(answers) if answers.get("type") else (*_disk(answers), *_address(answers)),
+    ),
+    Template(
+        "share",
+        "NFS share",
+        "Clients use a folder of a shared disk over NFS.",
+        (
+            _NAME,
+            *_DISK,
+            Question("folder", "Shared folder", "below the mount point", option="--share"),
+            Question("clients", "Clients", "their addresses or networks, such as 192.0.2.0/24"),
+            _ADDRESS,
+        ),
+        _share,
+    ),
+    Template(
+        "postgresql",
+        "PostgreSQL",
+        "A new database with a replica on every node. It needs no shared disk.",
+        (_NAME, _ADDRESS),
+        lambda answers: _server(answers, "postgresql", {}),
+    ),
+    Template(
+        "redis",
+        "Redis",
+        "A new database with a replica on every node. A failover can lose the newest changes.",
+        (_NAME, Question("password", "Password", "with which clients log in", is_secret=True), _ADDRESS),
+        _redis,
+    ),
+    Template("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
+)
+
+
+def template_of(answers: Answers) -> Template:
+    """Return the chosen template."""
+    return next((one for one in TEMPLATES if one.key == answers.get("template")), TEMPLATES[0])
+
+
+def resources_of(answers: Answers) -> tuple[NewResource, ...]:
+    """Return the resources of the chosen template. Answers to the questions of another template do not count."""
+    template = template_of(answers)
+    asked = {one.name for one in template.questions}
+    return template.resources({key: value for key, value in answers.items() if key in asked or key.startswith(NODE)})
+
+
+def _possible_owners(answers: Answers) -> tuple[str, ...]:
+    """Return the nodes that may run the service, or nothing if all may."""
+    nodes = {key.removeprefix(NODE): value for key, value in answers.items() if key.startswith(NODE)}
+    return tuple(node for node, value in nodes.items() if value != "never") if "never" in nodes.values() else ()
+
+
+def _preferred(answers: Answers) -> tuple[str, ...]:
+    return tuple(key.removeprefix(NODE) for key, value in answers.items() if key.startswith(NODE) and value == "first")
+
+
+def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
+    """Return the changes that make a service with these resources."""
+    name = answers.get("name", "")
+    group = NewGroup(name=name, preferred_owners=_preferred(answers))
+    changes = [ChangeRequest(path="/v1/groups", body=with_all_fields(group))]
+    changes += [ChangeRequest(path="/v1/resources", body=with_all_fields(one)) for one in resources]
+    if resources and answers.get("start", "yes") == "yes":
+        changes.append(ChangeRequest(path=f"/v1/groups/{quote(name, safe='')}/start"))
+    return tuple(changes)
+
+
+def command_of(answers: Answers) -> str:
+    """Return the command that does the same. It names a file in the place of each secret."""
+    name, template = answers.get("name", ""), template_of(answers)
+    words = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
+    if not any(one.option == f"--{template.key}" for one in template.questions) and words[1] == "add":
+        words.append(f"--{template.key}")
+    for one in template.questions[1:]:
+        if one.is_secret:
+            words += ["--secret-file", f"{one.name}=FILE"]
+        elif one.name == "parameters":
+            words += _parameter_words(answers)
+        elif (given := answers.get(one.name, "")) not in {"", one.default}:
+            words += [one.option, given] if one.option else [f"{one.name}={given}"]
+    words += ["--preferred", ",".join(_preferred(answers))] if _preferred(answers) else []
+    if words[1] == "add":
+        words += ["--possible-owner", ",".join(_possible_owners(answers))] if _possible_owners(answers) else []
+        words += ["--no-start"] if answers.get("start", "yes") != "yes" else []
+    return shlex.join(words)
+
+
+def file_of(answers: Answers) -> str:
+    """Return a configuration file for `quorate apply` that makes the same service."""
+    from quorate.wire.configuration_file import write_file  # its library costs memory, and only the assistant needs it
+
+    secrets = {one.name for one in template_of(answers).questions if one.is_secret}
+    entries = {
+        one.name: ResourceEntry(
+            type=one.type,
+            properties={name: value for name, value in one.properties.items() if name not in secrets},
+            depends_on=one.depends_on,
+            possible_owners=one.possible_owners,
+            settings=dict(one.common),
+        )
+        for one in resources_of(answers)
+    }
+    preferred = _preferred(answers)
+    group = GroupEntry(resources=entries, settings={"preferred_owners": list(preferred)} if preferred else {})
+    return write_file(Configuration(groups={answers.get("name", ""): group}))

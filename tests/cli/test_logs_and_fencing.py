@@ -1,0 +1,88 @@
+"""`quorate logs`, `quorate node fence` and restarts, with a cluster in memory."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from in_memory.command_line import CommandLine
+
+from quorate.node.config.paths import FilePaths
+
+
+@pytest.fixture
+def server(line: CommandLine) -> str:
+    """The id of a resource that is online on node1."""
+    line.run("add", "web", "--program", "/bin/sleep 9", "user=nobody", "--timeout", "0", status=3)
+    line.do(line.world.assign("web", 1, cause="created"))
+    line.do(line.world.report_desired_states("web"))
+    return str(json.loads(line.run("resource", "show", "server", "--json"))["id"])
+
+
+def write_log(line: CommandLine, name: str, *lines: tuple[str, int, str, str]) -> None:
+    folder = FilePaths(line.root).log
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / name).open("a") as log:
+        for resource, second, level, text in lines:
+            at = f"2027-01-15T08:00:{second:02}.000001Z"
+            print(json.dumps({"resource": resource, "text": text, "level": level, "timestamp": at}), file=log)
+        print(f'{{"resource": "{lines[0][0]}", "text": "a line that was cut', file=log)
+
+
+def test_log_has_the_last_lines_of_one_resource_and_names_missing_nodes(line: CommandLine, server: str) -> None:
+    assert line.run("logs", "server") == "server has not logged anything\n"
+    write_log(line, "service.log.1", (server, 1, "info", "too old"), (server, 2, "info", "listening"))
+    write_log(line, "service.log", (server, 3, "warning", "no \x1b[31mspace"), ("other", 4, "info", "not of it"))
+    first, second = line.run("logs", "server", "-n", "2").splitlines()
+    assert "the lines from node2, node3 are missing" in line.printed[-1]
+    assert first == "2027-01-15 08:00:02 node1  listening"
+    assert second.startswith("2027-01-15 08:00:03 node1  warning: no ")
+    assert "\x1b" not in second
+
+
+def test_following_the_log_prints_each_line_once(
+    line: CommandLine, server: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    later = [(server, 2, "info", "second"), None, (server, 3, "info", "third")]
+
+    def pause(_: float) -> None:
+        if not later:
+            raise KeyboardInterrupt
+        if entry := later.pop(0):
+            write_log(line, "service.log", entry)
+
+    write_log(line, "service.log", (server, 1, "info", "first"))
+    monkeypatch.setattr("time.sleep", pause)
+    shown = line.run("logs", "server", "--follow", "--json", status=130)
+    assert [json.loads(one)["text"] for one in shown.splitlines() if one[:1] == "{"] == ["first", "second", "third"]
+
+
+@pytest.mark.usefixtures("server")
+@pytest.mark.parametrize("words", ["group restart web", "resource restart server"])
+def test_restart_is_not_complete_before_the_owner_has_stopped_the_resource(line: CommandLine, words: str) -> None:
+    assert "not complete yet" in line.run(*words.split(), "--wait", "--timeout", "0", status=3)
+    line.run("group", "maintenance", "web", "--reason", "work")
+    assert "maintenance" in line.run(*words.split(), status=2)
+
+
+@pytest.mark.usefixtures("server")
+def test_restart_of_a_stopped_group_starts_it(line: CommandLine) -> None:
+    line.run("group", "stop", "web")
+    line.run("group", "restart", "web")
+    assert json.loads(line.run("group", "show", "web", "--json"))["desired_state"] == "online"
+
+
+def test_node_is_fenced_by_the_next_level_if_a_device_fails(line: CommandLine) -> None:
+    agents = line.world.agents
+    agents.plugs.update({"2": True})
+    assert "fence_without_device" in line.run("node", "fence", "node2", "--yes", status=2)
+    line.run("fence", "create", "broken", "--agent", "fence_twin", "--node", "node2=9", "--node", "node1=8")
+    assert "fence_of_own_node" in line.run("node", "fence", "node1", "--yes", status=2)
+    assert "did not switch node2 off: no plug 9" in line.run("node", "fence", "node2", "--yes", status=1)
+    line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--level", "2")
+    line.run("node", "fence", "node2", "--preview")
+    assert "question_not_answered" in line.run("node", "fence", "node2", status=2)
+    assert agents.plugs["2"]
+    assert line.run("node", "fence", "node2", "--yes", "--reason", "it hangs") == "node2: fenced\n"
+    assert not agents.plugs["2"]
+    assert "it hangs" in line.run("history", "list")
