@@ -7,7 +7,6 @@ with an event loop calls `load_library` in a thread before that. `adapters.pki` 
 from __future__ import annotations
 
 import datetime as dt
-import hashlib
 import importlib
 import ipaddress
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -51,6 +50,8 @@ def load_library() -> None:
 
 def read_certificate(content: bytes) -> Certificate:
     """Return the fields of a certificate, without a check of its signature. Raises ValueError if it is malformed."""
+    import hashlib
+
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 

@@ -26,6 +26,9 @@ ANSWER_LIMIT_S = 5.0
 """The longest wait for the service, in seconds. If the service is slower, the ordinary command line asks again, and
 waits longer."""
 
+NEW_OBJECTS = 100_000
+"""Python searches for unused objects after so many new ones. Loading the modules of a command makes fewer."""
+
 _OTHER_ENDPOINT = ("QUORATE_ENDPOINT", "QUORATE_PROFILE")
 _OTHER_COLOURS = {"FORCE_COLOR", "TTY_COMPATIBLE"}
 """Environment variables that can change whether the library `rich` uses colours on a terminal."""
@@ -45,9 +48,15 @@ def main() -> None:
     if text:
         _print(text)
         sys.exit(0)
+    import gc
+
+    gc.set_threshold(NEW_OBJECTS)
     from quorate.cli.main import main as command_line
 
-    command_line()
+    try:
+        command_line()
+    finally:
+        gc.freeze()  # Python need not search for unused objects in a process that ends
 
 
 def status_text(words: list[str]) -> str:

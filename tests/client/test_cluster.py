@@ -24,7 +24,7 @@ from quorate.client.links import Request
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent
-from quorate.runtime.http_clients import HttpRequest
+from quorate.runtime.http_requests import HttpRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import NewGroup
 from quorate.schema.history import PastChanges

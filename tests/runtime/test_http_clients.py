@@ -9,6 +9,7 @@ import gzip
 import os
 import select
 import socket
+import ssl
 import struct
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -16,7 +17,9 @@ from typing import Any
 import pytest
 from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
 
-from quorate.runtime.http_clients import BlockingHttpClient, HttpAnswer, HttpClient, HttpRequest, NoAnswer
+from quorate.runtime.direct_http import DirectHttpClient
+from quorate.runtime.http_clients import BlockingHttpClient, HttpClient
+from quorate.runtime.http_requests import HttpAnswer, HttpRequest, NoAnswer
 from quorate.runtime.threads import in_thread
 
 Send = Callable[[HttpRequest], Awaitable[HttpAnswer]]
@@ -33,7 +36,12 @@ async def send_blocking(request: HttpRequest) -> HttpAnswer:
         return await in_thread(client.send, request)
 
 
-@pytest.fixture(params=[send_as_coroutine, send_blocking])
+async def send_directly(request: HttpRequest) -> HttpAnswer:
+    with contextlib.closing(DirectHttpClient(None)) as client:
+        return await in_thread(client.send, request)
+
+
+@pytest.fixture(params=[send_as_coroutine, send_blocking, send_directly])
 def send(request: pytest.FixtureRequest) -> Send:
     chosen: Send = request.param
     return chosen
@@ -93,7 +101,10 @@ async def test_request_that_is_cancelled_at_any_moment_before_tls_leaves_no_sock
             gc.enable()
 
 
-def test_connection_that_is_reset_before_tls_leaves_no_socket_open(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("kind", [BlockingHttpClient, DirectHttpClient])
+def test_connection_that_is_reset_before_tls_leaves_no_socket_open(
+    kind: type[BlockingHttpClient | DirectHttpClient], monkeypatch: pytest.MonkeyPatch
+) -> None:
     connect, made = socket.create_connection, list[int]()
 
     def connect_and_reset(*arguments: Any, **named: Any) -> socket.socket:
@@ -107,7 +118,7 @@ def test_connection_that_is_reset_before_tls_leaves_no_socket_open(monkeypatch: 
     monkeypatch.setattr(socket, "create_connection", connect_and_reset)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", limit_s=600, most_bytes=1)
-        with contextlib.closing(BlockingHttpClient(tls=False)) as client, pytest.raises(NoAnswer) as raised:
+        with contextlib.closing(kind(ssl.create_default_context())) as client, pytest.raises(NoAnswer) as raised:
             client.send(request)
         with pytest.raises(OSError, match="Bad file descriptor"):
             os.fstat(made[0])

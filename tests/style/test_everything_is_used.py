@@ -24,6 +24,7 @@ CALLED_BY_OTHERS: Final = {
     *("connection_lost", "data_received", "datagram_received"),  # asyncio
     "emit",  # logging
     *("readable", "readinto", "writable"),  # io
+    "makefile",  # http.client
     "main_loop",  # uvicorn
     *(
         "Container",

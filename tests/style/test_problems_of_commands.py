@@ -20,12 +20,12 @@ NOTES = {
     "session.py:print_problem": "the problems of the catalogue",
     "questions.py:ask": "the end of the line with a question that got no answer",
     "terminal.py:say_progress": "how far a long command is",
-    "commands/cluster.py:report": "how far the creation of a cluster is",
+    "commands/create_cluster.py:report": "how far the creation of a cluster is",
     "commands/cluster.py:upgrade": "which step of the upgrade begins",
     "commands/support.py:support_bundle": "what is missing in the archive",
     "commands/history.py:list_changes": "how many changes are not shown",
     "commands/resource_type.py:report": "which rule is checked on a machine",
-    "commands/validate.py:_say_step": "what the validation does at the moment",
+    "other_machines.py:say_step": "what a long command does at the moment",
     "commands/this_machine.py:enrol": "what the command waits for",
 }
 """The functions that print to standard error, and what they print there."""

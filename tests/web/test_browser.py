@@ -42,12 +42,13 @@ CLOSE_LIMIT_S = 15.0
 PASSWORD = "correct horse battery"
 PAGES = (
     "/", "/groups", "/groups/web", "/resources/site", "/nodes", "/nodes/node1", "/networks", "/quorum", "/incidents",
-    "/incidents/7", "/changes", "/settings", "/find?q=we", "/more", "/make/service", "/make/service?step=2",
+    "/incidents/7", "/changes", "/settings", "/find?q=we", "/more", "/make/service",
+    "/make/service?step=2&template=program",
     "/make/node", "/make/quorum", "/groups/web/move", "/groups/web/add?type=ip_address", "/several/stop?group=web",
     "/settings/group/web/priority", "/settings/group/web/several", "/availability", "/alerts", "/alerts/add",
     "/alerts/ops/change", "/drills", "/drills/begin/drain", "/drills/begin/crash",
 )  # fmt: skip
-COLOURFUL = ("/", "/groups/web", "/groups/web/move", "/make/service?step=2")
+COLOURFUL = ("/", "/groups/web", "/groups/web/move", "/make/service?step=2&template=program")
 """Pages that have every colour of the style sheet."""
 SCREEN, PHONE = ViewportSize(width=1440, height=900), ViewportSize(width=390, height=844)
 STRANGE = '<img src=x onerror="alert(1)"> \u202e'
@@ -303,7 +304,7 @@ async def test_open_page_follows_the_cluster_but_keeps_what_somebody_types(windo
     await make_group(window.world, "second")
     await page.get_by_role("button", name="1 new").click()  # a new row does not push others away by itself
     await expect(page.get_by_role("link", name="second")).to_be_visible()
-    await window.open("/make/service?step=2")
+    await window.open("/make/service?step=2&template=program")
     await page.get_by_label("Name").fill("shop")
     await page.get_by_label("Command").fill("/bin/sleep 9")
     await make_group(window.world, "third")
@@ -317,7 +318,7 @@ async def test_node_that_lacks_the_program_is_named_while_somebody_types(window:
     page, program = window.page, "/opt/shop is installed"
     found = NodeCheck(code="program_installed", words=program, passed=False, property="command_line")
     window.world.checks["generic_application"] = (found,)
-    await window.open("/make/service?step=2")
+    await window.open("/make/service?step=2&template=program")
     await page.get_by_label("Command").fill("/opt/shop")
     await page.get_by_label("User").press_sequentially("root")
     await expect(page.locator("#says-command_line")).to_contain_text("is installed on no node")

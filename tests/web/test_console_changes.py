@@ -257,7 +257,7 @@ async def test_token_for_a_new_node_is_shown_once(browser: Browser) -> None:
     own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/node")).text)
     assert own_text is not None
     made = await browser.http.post("/make/node", data={"own_text": own_text[1]}, headers=OWN)
-    assert "sudo quorate node join - " in made.text
+    assert "sudo quorate node join -" in made.text
     assert "Token: </span>" in made.text
     assert "Token: </span>" not in (await browser.http.get("/make/node")).text
 

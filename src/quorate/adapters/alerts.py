@@ -132,7 +132,8 @@ def _server(text: str) -> tuple[str, int]:
 
 
 async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-    from quorate.runtime.http_clients import HttpClient, HttpRequest, NoAnswer  # few clusters call webhooks
+    from quorate.runtime.http_clients import HttpClient  # few clusters call webhooks
+    from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
     headers = {"content-type": "application/json"}
     if token := secrets.get("token"):

@@ -17,7 +17,8 @@ from quorate.core.network.paths import PathState, best_networks_first
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
-from quorate.runtime.http_clients import HttpClient, HttpRequest, NoAnswer
+from quorate.runtime.http_clients import HttpClient
+from quorate.runtime.http_requests import HttpRequest, NoAnswer
 from quorate.runtime.overriding import override
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"

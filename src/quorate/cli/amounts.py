@@ -25,12 +25,12 @@ class Amount(click.ParamType[float]):
 
         del ctx
         unit, found = self._unit, read_amount(str(value), self._unit, bare="s" if self._is_time else "")
-        given = {"option": param.opts[0] if param else "", "value": quoted(str(value))}
+        option, given = param.opts[0] if param else "", quoted(str(value))
         if found is None:
-            raise Refused([error("amount_form", **given, kind=self.name, example=example_of(unit))])
+            raise Refused([error("amount_form", option=option, value=given, kind=self.name, example=example_of(unit))])
         if not self._least <= found <= self._most:
             low, high = amount_text(self._least, unit), amount_text(self._most, unit)
-            raise Refused([error("amount_range", **given, least=low, most=high)])
+            raise Refused([error("amount_range", option=option, value=given, least=low, most=high)])
         if self._is_whole and not isinstance(found, int):
-            raise Refused([error("amount_too_fine", **given, unit=unit)])
+            raise Refused([error("amount_too_fine", option=option, value=given, unit=unit)])
         return found

@@ -15,7 +15,8 @@ class AsyncLink:
     """A connection for programs with asyncio."""
 
     def __init__(self, endpoint: Endpoint) -> None:
-        self._url, self._http = endpoint.url, HttpClient(**transport_options(endpoint))
+        options = transport_options(endpoint)
+        self._url, self._http = endpoint.url, HttpClient(**{**options, "tls": options["tls"] or False})
 
     async def send(self, request: Request) -> Answer:
         """Return the answer to a request. Raise LinkLost."""

@@ -11,7 +11,8 @@ from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.links import CONNECT_LIMIT_S
 from quorate.model.base import Value, encode
 from quorate.model.problems import error
-from quorate.runtime.http_clients import BlockingHttpClient, HttpRequest, NoAnswer
+from quorate.runtime.direct_http import DirectHttpClient
+from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
 NODE_CERTIFICATE_NAME: Final = "localhost"
 """The name for which the certificate of every node is valid. The certificate of a witness host is not valid for it."""
@@ -40,7 +41,7 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
         server_name=server_name,
     )
     try:
-        with contextlib.closing(BlockingHttpClient(tls)) as http:
+        with contextlib.closing(DirectHttpClient(tls)) as http:
             answer = http.send(request)
     except NoAnswer as problem:
         if problem.was_sent:

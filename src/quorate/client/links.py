@@ -10,13 +10,15 @@ import contextlib
 import socket
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
+from http import HTTPStatus
 from typing import Any, Final, Protocol
 
 from quorate.client.answers import Answer, raise_problems
 from quorate.client.endpoints import Endpoint
 from quorate.client.known_servers import UNKNOWN_KEY, KnownServers
 from quorate.model.base import LocalValue
-from quorate.runtime.http_clients import BlockingHttpClient, HttpRequest, NoAnswer
+from quorate.runtime.direct_http import DirectHttpClient
+from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
 CONNECT_LIMIT_S: Final = 3.0
 TRANSFER_LIMIT_S: Final = 600.0
@@ -99,7 +101,7 @@ class BlockingLink:
     """A connection for programs without asyncio."""
 
     def __init__(self, endpoint: Endpoint) -> None:
-        self._url, self._http = endpoint.url, BlockingHttpClient(**transport_options(endpoint))
+        self._url, self._http = endpoint.url, DirectHttpClient(**transport_options(endpoint))
 
     async def send(self, request: Request) -> Answer:
         """Return the answer to a request. Raise LinkLost."""
@@ -110,12 +112,12 @@ class BlockingLink:
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
         """Yield the lines of an answer that has no end. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
-        with losses(), self._http.stream(request.to(self._url)) as answer:
-            for chunk in answer.iter_raw():
+        with losses(), self._http.stream(request.to(self._url)) as (status, chunks):
+            for chunk in chunks:
                 for line in lines.split(chunk):
-                    if answer.is_success:
+                    if status == HTTPStatus.OK:
                         yield line
-        raise_problems(Answer(answer.status_code, lines.rest))
+        raise_problems(Answer(status, lines.rest))
 
     async def close(self) -> None:
         """Close the connection."""
@@ -158,7 +160,7 @@ def losses() -> Iterator[None]:
 def transport_options(endpoint: Endpoint) -> dict[str, Any]:
     """Return the arguments for an HTTP client that connects to this endpoint."""
     if endpoint.socket is not None:
-        return {"uds": str(endpoint.socket), "tls": False}
+        return {"uds": str(endpoint.socket), "tls": None}
     assert endpoint.profile is not None
     assert endpoint.profile_folder is not None
     context = KnownServers.with_keys(endpoint.profile.servers)

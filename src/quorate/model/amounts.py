@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from decimal import Decimal
 from typing import Final
 
 _TIMES: Final = {"d": 86_400_000, "h": 3_600_000, "min": 60_000, "s": 1000, "ms": 1}
@@ -31,8 +30,9 @@ def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
     found, scale = _AMOUNT.fullmatch(text.strip()), _scale(unit)
     if found is None or (given := _OTHER_NAMES.get(found[2], found[2]) or bare or unit) not in scale:
         return None
-    amount = Decimal(found[1]) * scale[given] / scale[unit]
-    return int(amount) if amount == int(amount) else float(amount)
+    whole, _, decimals = found[1].partition(".")
+    parts, size = int(whole + decimals) * scale[given], int("1" + "0" * len(decimals)) * scale[unit]
+    return parts / size if parts % size else parts // size
 
 
 def amount_text(amount: float, unit: str) -> str:

@@ -9,7 +9,6 @@ that every answer comes quickly.
 
 from __future__ import annotations
 
-import difflib
 import enum
 import heapq
 import reprlib
@@ -17,7 +16,6 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeVar
 
 from quorate.model.base import Value
-from quorate.model.messages.catalogue import in_words
 from quorate.model.shown_text import counted
 
 T = TypeVar("T")
@@ -70,6 +68,8 @@ def warning(code: str, *, where: str = "", similar: str = "", **values: object) 
 def _problem(
     severity: Severity, code: str, where: str, override: str | None, similar: str, values: dict[str, object]
 ) -> Problem:
+    from quorate.model.messages.catalogue import in_words  # most commands have no problem, and should start fast
+
     what, remedy = in_words(code, values)
     if similar:
         remedy = f"did you mean {similar}?"
@@ -91,6 +91,8 @@ def similar_name(name: str, known: Iterable[str]) -> str:
     If there are many known names, only those with a similar beginning, end and length are compared. The common
     beginning of names such as `ocf:heartbeat:redis` and `ocf:heartbeat:nginx` does not make them similar.
     """
+    import difflib  # only a wrong name needs it
+
     if len(name) > MAX_NAME_LENGTH:
         return ""
     known, beginning = tuple(known), name[: name.rfind(":") + 1]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime as dt
 import math
-import zoneinfo
 from typing import Final
 
 MINUTE_S: Final = 60
@@ -17,6 +16,8 @@ class Clock:
     """The present time in the time zone of the cluster. An unknown zone counts as that of this machine."""
 
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
+        import zoneinfo  # most commands show no local time
+
         try:
             self._zone: dt.tzinfo | None = zoneinfo.ZoneInfo(time_zone) if time_zone else None
         except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):

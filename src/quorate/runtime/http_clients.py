@@ -11,61 +11,20 @@ import importlib
 import ssl
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextvars import ContextVar
-from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Final
 
 import httpx2
 
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.http_requests import HttpAnswer, HttpRequest, NoAnswer, SocketOptions, wants_more
 from quorate.runtime.tls_socket import without_leak
 
 # httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
 # fails in Python 3.11 if another thread does the same. Here, the lock of this module keeps other threads out.
 importlib.import_module("httpcore2")
 
-Options = tuple[tuple[int, int, int], ...]
 _end_s: Final = ContextVar[float | None]("end_s", default=None)
 """When the blocking request of this thread must end."""
-
-
-class NoAnswer(Exception):
-    """A request got no usable answer. If it `was_sent`, the server can have carried it out."""
-
-    def __init__(self, why: str, *, was_sent: bool = True, is_late: bool = False) -> None:
-        super().__init__(why)
-        self.was_sent, self.is_late = was_sent, is_late
-
-
-@dataclass(frozen=True)
-class HttpRequest:
-    """A request, and the limits of its answer."""
-
-    method: str
-    url: str
-    _: KW_ONLY
-    limit_s: float
-    """The limit for the whole request with its answer."""
-    most_bytes: int
-    connect_s: float | None = None
-    """A shorter limit for the TCP connection, and again for its TLS handshake."""
-    silence_s: float | None = None
-    """A shorter limit for each part of the answer."""
-    cuts: bool = False
-    """Return the first `most_bytes` of a longer answer, instead of raising NoAnswer."""
-    query: Mapping[str, str] | None = None
-    headers: Mapping[str, str] = field(default_factory=dict)
-    body: bytes | None = None
-    server_name: str = ""
-    """The name for which the server's certificate must be valid, if it is not the host of `url`."""
-
-
-@dataclass(frozen=True)
-class HttpAnswer:
-    """An answer. `certificate` is that of the server, as DER; only `HttpClient` gives it."""
-
-    status: int
-    content: bytes
-    certificate: bytes = b""
 
 
 class HttpClient:
@@ -82,7 +41,7 @@ class HttpClient:
         most_connections: int = 100,
         keep_s: float = 5.0,
         uds: str | None = None,
-        socket_options: Options = (),
+        socket_options: SocketOptions = (),
     ) -> None:
         limits = httpx2.Limits(max_connections=most_connections, keepalive_expiry=keep_s)
         pool = httpx2.AsyncHTTPTransport(tls, trust_env=False, limits=limits, uds=uds, socket_options=socket_options)
@@ -102,7 +61,7 @@ class HttpClient:
                 tls = answer.extensions["network_stream"].get_extra_info("ssl_object")
                 certificate = (tls and tls.getpeercert(binary_form=True)) or b""
                 async with contextlib.aclosing(answer.aiter_raw()) as parts:
-                    while _wants_more(request, content) and (part := await anext(parts, None)) is not None:
+                    while wants_more(request, content) and (part := await anext(parts, None)) is not None:
                         content += part
         return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]), certificate)
 
@@ -123,18 +82,11 @@ class HttpClient:
 
 
 class BlockingHttpClient:
-    """The same as `HttpClient`, for code outside an event loop. Call `close` after use."""
+    """A client for code outside an event loop that may need a proxy. Call `close` after use."""
 
-    def __init__(
-        self,
-        tls: ssl.SSLContext | bool,
-        *,
-        uds: str | None = None,
-        socket_options: Options = (),
-        proxy: str | None = None,
-    ) -> None:
+    def __init__(self, tls: ssl.SSLContext | bool, *, proxy: str | None = None) -> None:
         tls = without_leak(httpx2.create_ssl_context(tls, trust_env=False))
-        pool = httpx2.HTTPTransport(tls, trust_env=False, uds=uds, socket_options=socket_options, proxy=proxy)
+        pool = httpx2.HTTPTransport(tls, trust_env=False, proxy=proxy)
         self._http = httpx2.Client(transport=pool, trust_env=False)
 
     def close(self) -> None:
@@ -145,19 +97,13 @@ class BlockingHttpClient:
         """Return the answer to a request. Raises NoAnswer."""
         content, former = bytearray(), _end_s.set(boot_time_s() + request.limit_s)
         try:
-            with self.stream(request) as answer:
+            with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
                 parts = answer.iter_raw()
-                while _wants_more(request, content) and (part := next(parts, None)) is not None:
+                while wants_more(request, content) and (part := next(parts, None)) is not None:
                     content += part
         finally:
             _end_s.reset(former)
         return HttpAnswer(answer.status_code, bytes(content[: request.most_bytes]))
-
-    @contextlib.contextmanager
-    def stream(self, request: HttpRequest) -> Iterator[httpx2.Response]:
-        """Begin an answer that has no end. The caller limits what it keeps of `iter_raw`. Raises NoAnswer."""
-        with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
-            yield answer
 
 
 def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
@@ -183,12 +129,6 @@ def _options(request: HttpRequest, trace: object) -> dict[str, Any]:
         "timeout": httpx2.Timeout(request.silence_s or request.limit_s, connect=request.connect_s or request.limit_s),
         "extensions": {"trace": trace, "sni_hostname": request.server_name or None},
     }
-
-
-def _wants_more(request: HttpRequest, content: bytearray) -> bool:
-    if len(content) > request.most_bytes and not request.cuts:
-        raise NoAnswer(f"the answer is larger than {request.most_bytes} bytes")
-    return len(content) < request.most_bytes or not request.cuts
 
 
 @contextlib.contextmanager

@@ -14,7 +14,8 @@ from urllib.parse import quote
 
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Problem, error
-from quorate.runtime.http_clients import HttpClient, HttpRequest, NoAnswer
+from quorate.runtime.http_clients import HttpClient
+from quorate.runtime.http_requests import HttpRequest, NoAnswer
 from quorate.schema.alerts import AlertTest
 from quorate.schema.can_run import CanRunAnswer, question_about
 from quorate.schema.changes import ChangeResponse

@@ -132,7 +132,7 @@ class Wizards:
                 token = await self._service.make_token(session)
             except NotDone as refused:
                 problems = refused.problems
-        command = "sudo quorate node join - && sudo systemctl enable --now quorate"
+        command = "sudo quorate node join -"
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
     async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:

@@ -80,7 +80,7 @@ class Peers:
 
     async def _get(self, url: str) -> tuple[bytes, bytes]:
         """Return the content of an answer, and the certificate of the machine that answered."""
-        from quorate.runtime.http_clients import HttpRequest, NoAnswer
+        from quorate.runtime.http_requests import HttpRequest, NoAnswer
 
         request = HttpRequest(
             "GET", url, limit_s=3 * LIMIT_S, connect_s=LIMIT_S, silence_s=LIMIT_S, most_bytes=MOST_BYTES

@@ -178,7 +178,8 @@ class Bucket:
         """
         from urllib.request import getproxies, proxy_bypass  # noqa: TID251 - they send no request
 
-        from quorate.runtime.http_clients import BlockingHttpClient, HttpRequest
+        from quorate.runtime.http_clients import BlockingHttpClient
+        from quorate.runtime.http_requests import HttpRequest
 
         assert isinstance(self._address, AzureAddress)
         url = f"{self._address.endpoint}/{self._address.container}/{self.key(name)}?{opened.sas_token}"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from quorate.cli.other_machines import say_step
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, changes, ignore_agent, not_empty, parse_pairs, print_problem, split_names
 from quorate.cli.terminal import say
@@ -87,7 +88,7 @@ def add(
         is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
         session.wait_s = FIRST_START_S if is_usual else session.timeout_s
         if not session.as_json:
-            say(f"creating and starting {name}: {', '.join(one.name for one in resources)}", err=True)
+            say_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
     request = SeveralChanges(changes=changes_of(answers, resources), title=name)
     try:
         changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)

@@ -196,15 +196,15 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     import ipaddress
     from collections import Counter
 
-    from quorate.control.execution.names import name_problems
     from quorate.core.validation.proposal import propose
     from quorate.core.validation.report import make_report
     from quorate.model.problems import Refused, Severity, error
+    from quorate.node.setup.create import option_problems
     from quorate.output.validation import problems_of
 
     twice = [name for name, count in Counter(map(machine_of, hosts)).items() if count > 1]
     problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
-    if problems := problems + name_problems(options.name, "name"):
+    if problems := problems + option_problems(options, ()):
         raise Refused(problems)
     measured = asyncio.run(measure(hosts, ssh))
     found = [one for one in problems_of(make_report(measured, "")) if one.code != "validation_machine_is_node"]
@@ -212,9 +212,8 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     if measured.silent or (errors and options.check_addresses):
         raise Refused(errors)
     proposal = propose(options.name, measured, options.networks, options.client_networks)
-    names = [name_problems(node.name, f"node.{node.machine}", host=True) for node in proposal.nodes]
-    if any(names):
-        raise Refused([one for own in names for one in own])
+    if problems := option_problems(options, [node.name for node in proposal.nodes]):
+        raise Refused(problems)
     for problem in found:
         print_problem(problem)
     nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)

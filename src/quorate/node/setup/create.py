@@ -13,7 +13,7 @@ import datetime as dt
 import hashlib
 import ipaddress
 import uuid
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final, cast
 
@@ -153,6 +153,14 @@ def _save_administrator(authority: str, administrator: pki.Issued, cluster: str,
 
 def _host(address: str) -> str:
     return f"[{address}]" if ":" in address else address
+
+
+def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem]:
+    """Return what is wrong with the options, and with these names of nodes, whichever machine creates the cluster."""
+    problems = name_problems(options.name, "name")
+    problems += [one for node in nodes for one in name_problems(node, f"node.{node}", host=True)]
+    problems += check_value(ADDRESS, options.address, "address") if options.address else []
+    return problems + (_fabric_prefix(options, "", {})[1] if options.fabric else [])
 
 
 def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int]) -> Replica:

@@ -129,7 +129,8 @@ async def _check(spec: Open, processes: Processes) -> None:
 
 
 async def _request(url: str, limit_s: float) -> None:
-    from quorate.runtime.http_clients import HttpClient, HttpRequest  # most resource hosts need no HTTP client
+    from quorate.runtime.http_clients import HttpClient  # most resource hosts need no HTTP client
+    from quorate.runtime.http_requests import HttpRequest
 
     # The check asks if the service works, not who answers. So certificates do not matter, and the body is not read.
     async with contextlib.aclosing(HttpClient(tls=False)) as client:
