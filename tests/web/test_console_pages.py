@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
-from in_memory.commands_run import run
+from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import OWN, PASSWORD, Browser, add_past, browser
 from in_memory.lossy_networks import add_networks
 
@@ -395,3 +395,20 @@ async def test_console_lists_its_keys_and_refuses_an_unknown_action(browser: Bro
     assert "<kbd>" in (await browser.http.get("/keys")).text.partition("<main")[2]
     unknown = await browser.http.get("/groups/web/juggle")
     assert (unknown.status_code, "no such page: /groups/web/juggle" in unknown.text) == (404, True)
+
+
+async def test_links_tell_resources_with_the_same_name_apart(browser: Browser) -> None:
+    await make_group(browser.world, "wiki")
+    await make_resource(browser.world, "site", group="wiki")
+    await browser.person("ann", "administrator")
+    await browser.sign_in("ann")
+    waiting, seen = ["/groups/wiki", "/find?q=sit"], set[str]()
+    while waiting:
+        answer = await browser.http.get(path := waiting.pop())
+        assert answer.status_code == 200, path
+        assert "several groups have" not in answer.text, path
+        found = set(re.findall(r'(?:href|action)="(/(?:settings/resource|resources)/[^"]+)"', answer.text)) - seen
+        assert all(re.search(r"/(web|wiki)%2Fsite", link) for link in found), path
+        seen |= found
+        waiting += [link for link in found if "wiki" in link and not re.search(r"site/\w+_", link)]
+    assert {"/resources/web%2Fsite", "/resources/wiki%2Fsite/change", "/settings/resource/wiki%2Fsite"} <= seen

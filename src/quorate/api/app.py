@@ -16,7 +16,6 @@ from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
-from starlette.routing import Route as StarletteRoute
 from starlette.types import Receive, Scope, Send
 
 from quorate.api.browsers import demand_own_page
@@ -57,6 +56,7 @@ from quorate.model.base import Value, decode, encode, encode_all_fields, replace
 from quorate.model.messages.catalogue import http_status
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
+from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.objects import AsOf

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 
+from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import whole_number
@@ -18,6 +19,7 @@ from quorate.core.membership.versions import software_of
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
+from quorate.model import keys
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, error, limited_problems
 from quorate.model.resources.workload import CORE_GROUP
@@ -28,6 +30,10 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     view = context.view
     if (drill := view.drills.get(done.id)) is not None:
         return (error("drill_not_done", where=done.name, result=drill_sentence(drill.record)),)
+    if changed := [one for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]:  # by a configuration file
+        groups = (ChangeResult(id=one.key.removeprefix(keys.INTENT_GROUP), name=one.name) for one in changed)
+        failed = (one for one in groups if wait.group_as_desired(view, one.id)(view) == "failed")
+        return tuple(problem for one in failed for problem in failure_reasons(context, one, began_s))
     node = whole_number(done.id)
     if node is not None:
         return _node_failure_reasons(context, done, node)

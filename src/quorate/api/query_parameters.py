@@ -57,6 +57,8 @@ QUERY_PARAMETERS: Final = {
     "ignore_agent": QueryParameter(
         "Accept the resource even if its OCF agent refuses the properties, or if no node has its systemd unit.", _FLAG
     ),
+    "all": QueryParameter("Include the properties that have their default values in `settings`.", _FLAG),
+    "states": QueryParameter("Write for each group if it should be online or offline.", _FLAG),
     "with_resources": QueryParameter("Delete the resources of the group, too.", _FLAG),
     "drop_dependencies": QueryParameter("Remove the dependencies of other resources on the deleted resource.", _FLAG),
     "now": QueryParameter("Start without waiting for dependencies or the start order.", _FLAG),

@@ -30,6 +30,7 @@ from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, Forced
 from quorate.model.quorum.store_member import MemberFact
 from quorate.model.quorum.witness_host import EnrolledWitness
 from quorate.model.records import Change, KeyValue, Position
+from quorate.model.resources.names import full_name
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.replication import ReplicaFact, ReplicationRecord
 from quorate.model.resources.type_reports import TypesFact
@@ -44,7 +45,7 @@ from quorate.model.versions import Software
 T = TypeVar("T")
 V = TypeVar("V")
 F = TypeVar("F", QuorumFact, MemberFact)
-N = TypeVar("N", GroupSpec, ResourceSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
+N = TypeVar("N", GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
 
 _NO_CLUSTER = ClusterSpec(name="", id="")
 
@@ -89,6 +90,8 @@ class ClusterView:
         self.intents: dict[str, Known[GroupIntent]] = {}
         self.resources: dict[str, Known[ResourceSpec]] = {}
         self.resources_of: dict[str, dict[str, ResourceSpec]] = {}
+        self._name_counts: dict[str, int] = {}
+        """How many resources have each name, in lower case."""
         self.assignments: dict[str, Known[Assignment]] = {}
         self.facts: dict[tuple[int, str], Known[GroupFact]] = {}
         self._facts_of: dict[str, dict[int, Known[GroupFact]]] = {}
@@ -372,11 +375,13 @@ class ClusterView:
         former = self.resources.pop(resource, None)
         if former is not None:
             _replace_entry(self.resources_of, former.record.group, resource, None)
+            self._name_counts[former.record.name.casefold()] -= 1
             self.touched.add(former.record.group)
         if value is not None:
             spec = decode(value, ResourceSpec, key)
             self.resources[resource] = Known(spec, revision)
             _replace_entry(self.resources_of, spec.group, resource, spec)
+            self._name_counts[spec.name.casefold()] = self._name_counts.get(spec.name.casefold(), 0) + 1
             self.touched.add(spec.group)
 
     # ---------------------------------------------------------------- questions
@@ -490,6 +495,22 @@ class ClusterView:
         bound = (known.record for known in self.groups.values() if known.record.affinity_enforced) if classes else ()
         companions = {spec.id for spec in bound if not classes.isdisjoint(map(str.casefold, spec.affinity_class_names))}
         return companions | self.readers_of(groups)
+
+    def member(self, group: str, name: str) -> ResourceSpec | None:
+        """Return the resource with this name in the group with this id, without regard to case."""
+        folded = name.casefold()
+        return next((one for one in self.resources_of.get(group, {}).values() if one.name.casefold() == folded), None)
+
+    def full_name(self, spec: ResourceSpec) -> str:
+        """Return the name of a resource with its group, such as `web/address`."""
+        group = self.groups.get(spec.group)
+        return full_name(group.record.name if group is not None else spec.group, spec.name)
+
+    def resource_name(self, spec: ResourceSpec) -> str:
+        """Return the name for messages and proposed commands: with the group if another resource has the same name."""
+        folded, known = spec.name.casefold(), self.resources.get(spec.id)
+        is_counted = known is not None and known.record.name.casefold() == folded
+        return self.full_name(spec) if self._name_counts.get(folded, 0) > is_counted else spec.name
 
     def find(self, table: dict[str, Known[N]], name: str) -> N | None:
         """Return the object in `table` whose name is `name`, without regard to case (I-13)."""

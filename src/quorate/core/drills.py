@@ -67,7 +67,7 @@ def objections(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> 
         fact = view.fact(assigned.record) if assigned is not None else None
         restarts = fact.resources[spec.id].restarts if fact is not None and spec.id in fact.resources else 0
         if not spec.restart_action or restarts >= spec.restart_threshold:
-            found.append(error("drill_without_restart", where="drill", resource=spec.name))
+            found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:
         found += _node_failure_objections(view, drill, name)
     return found

@@ -11,9 +11,6 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-SHORT_WORDS: Final = frozenset({"ip", "lvm", "nfs"})
-"""Words in the names of resource types that have only capital letters."""
-
 _CODES_OF_PYTHON: Final = re.compile(r"\[Errno -?\d+\] | \(_ssl\.c:\d+\)|_ssl\.c:\d+: ")
 _CODE_OF_TLS: Final = re.compile(r"\[SSL(?:: \w+)?\] ")
 
@@ -35,13 +32,6 @@ def capitalized(text: str) -> str:
     """Return a text that begins like a sentence. A name at its beginning, such as node3 or web-shop, stays as it is."""
     first = text.partition(" ")[0]
     return text[:1].upper() + text[1:] if first.rstrip(".,:;").isalpha() else text
-
-
-def type_title(name: str) -> str:
-    """Return the name of a resource type as people read it, such as `IP Address` for `ip_address`."""
-    if not name.isidentifier():
-        return name  # such as systemd:nginx
-    return " ".join(word.upper() if word in SHORT_WORDS else word.capitalize() for word in name.split("_"))
 
 
 def counted(number: int, noun: str) -> str:

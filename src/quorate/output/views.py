@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from quorate.model.amounts import amount_text
 from quorate.model.base import Value
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import LIGHT_KINDS
+from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import counted, readable, seconds
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
 from quorate.output.explain import group_page, node_page, resource_page
@@ -38,6 +40,7 @@ from quorate.schema.objects import (
     NodeView,
     ResourceList,
     ResourceView,
+    SettingView,
 )
 from quorate.schema.previews import Forecast, Preview
 from quorate.schema.quorum import QuorumView
@@ -237,12 +240,15 @@ def _type_checks(shown: TypeCheckResult) -> Page:
     return Page((Section(table=Table(("rule", "result", "fault"), rows)), Section(sentences=(end,))))
 
 
+def _amount(value: PropertyValue, unit: str) -> str:
+    return amount_text(value, unit) if unit and isinstance(value, int | float) else value_text(value)
+
+
 def _resource_type(shown: TypeView) -> Page:
     rows = tuple(
         (
             one.name,
-            "required" if one.required else value_text(one.default),
-            one.unit or "-",
+            "required" if one.required else _amount(one.default, one.unit),
             one.words + (f": {', '.join(one.choices)}" if one.choices else ""),
         )
         for one in shown.properties
@@ -253,7 +259,7 @@ def _resource_type(shown: TypeView) -> Page:
         ("required proof", shown.required_proof),
         *((("registered version" if shown.is_registered else "version", shown.version),) if shown.version else ()),
     )
-    properties = Section(table=Table(("property", "default", "unit", "meaning"), rows))
+    properties = Section(table=Table(("property", "default", "meaning"), rows))
     return Page((Section(facts=facts), properties, *_problems(shown.problems)))
 
 
@@ -364,14 +370,17 @@ def _node(node: NodeView) -> Page:
         ("coordinator", "yes" if node.coordinator else "no"),
         ("voter", "yes" if node.voter else "no" if node.weight else "never (weight 0)"),
         ("groups", ", ".join(node.groups) or "-"),
-        *((("site", node.site),) if node.site else ()),
-        *((("fault domain", ", ".join(node.fault_domain)),) if node.fault_domain else ()),
         *((f"network {network}", address) for network, address in node.addresses.items()),
         ("fabric address", node.fabric_address),
         ("API port", str(node.api_port)),
         *((f"process {name}", str(process)) for name, process in node.processes.items()),
     ]
-    return Page((Section(facts=tuple(facts)),))
+    return Page((Section(facts=tuple(facts)), *_properties(node.settings)))
+
+
+def _properties(settings: tuple[SettingView, ...], *more: tuple[str, str]) -> tuple[Section, ...]:
+    facts = (*((one.name, value_text(one.value)) for one in settings), *more)
+    return (Section("Properties", facts=facts),) if facts else ()
 
 
 def _failures(counts: FailureCounts) -> str:
@@ -380,18 +389,18 @@ def _failures(counts: FailureCounts) -> str:
 
 def _group(group: GroupView) -> Page:
     facts = (
-        ("group", f"{group.name} ({group.id})"),
+        ("group", group.name),
         ("state", f"{readable(group.state)} (desired state: {group.desired_state})"),
-        ("owner", f"{group.owner or 'none'}, assignment {group.assignment}"),
-        ("preferred owners", ", ".join(group.preferred_owners) or "-"),
-        ("failback", group.failback),
+        ("owner", group.owner or "none"),
+        *((("preferred owners", ", ".join(group.preferred_owners)),) if group.preferred_owners else ()),
+        *((("depends on", group.depends_on),) if group.depends_on else ()),
         *((("flags", ", ".join(readable(flag) for flag in group.flags)),) if group.flags else ()),
         *((("failures", _failures(group.failures)),) if group.failures.this_node or group.failures.other_nodes else ()),
         *((("failovers", str(group.failovers)),) if group.failovers else ()),
         *((("required proof", str(proof)),) if (proof := group.properties.get("required_proof")) != "lease" else ()),
     )
     why = tuple(filter(None, (group.cause, *group.reasons)))
-    sections = [Section(facts=facts)]
+    sections = [Section(facts=facts), *_properties(group.settings)]
     if why:
         sections.append(Section("Why on this node", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
@@ -401,32 +410,27 @@ def _group(group: GroupView) -> Page:
 
 def _resource(resource: ResourceView) -> Page:
     facts = (
-        ("resource", f"{resource.name} ({resource.id})"),
+        ("resource", resource.full_name),
         ("type", resource.type),
-        ("group", resource.group),
         ("state", f"{readable(resource.state)} (desired state: {resource.desired_state})"),
         ("owner", resource.owner or "none"),
-        ("detail", resource.detail or "-"),
+        *((("detail", resource.detail),) if resource.detail else ()),
         *((("health check", resource.health_check),) if resource.health_check else ()),
         *((readable(flag), flag_value or "yes") for flag, flag_value in resource.flags.items()),
         *((("state since", resource.changed_at),) if resource.changed_at else ()),
-        ("restarts", str(resource.restarts)),
-        ("failures", _failures(resource.failures)),
+        *((("restarts", str(resource.restarts)),) if resource.restarts else ()),
+        *((("failures", _failures(resource.failures)),) if resource.failures != FailureCounts() else ()),
         *((("last failure", f"{resource.failed_at}: {resource.last_failure}"),) if resource.failed_at else ()),
         *((("next restart", resource.restart_at),) if resource.restart_at else ()),
         *((("next attempt", resource.retry_at),) if resource.retry_at else ()),
         *((("last start took", seconds(resource.start_ms)),) if resource.start_ms else ()),
         *((("last stop took", seconds(resource.stop_ms)),) if resource.stop_ms else ()),
-        ("depends on", resource.depends_on or "-"),
+        *((("depends on", resource.depends_on),) if resource.depends_on else ()),
         *((("starts after", ", ".join(resource.starts_after)),) if resource.starts_after else ()),
-        ("possible owners", ", ".join(resource.possible_owners) or "every node"),
+        *((("possible owners", ", ".join(resource.possible_owners)),) if resource.possible_owners else ()),
     )
-    private = tuple((name, value_text(value)) for name, value in sorted(resource.properties.items()))
-    private += tuple((name, "(missing)" if name in resource.secrets_missing else "(set)") for name in resource.secrets)
-    common = tuple((name, value_text(value)) for name, value in sorted(resource.common.items()))
-    return Page(
-        (Section(facts=facts), Section("Properties", facts=private), Section("Common properties", facts=common))
-    )
+    secrets = ((name, "(missing)" if name in resource.secrets_missing else "(set)") for name in resource.secrets)
+    return Page((Section(facts=facts), *_properties(resource.settings, *secrets)))
 
 
 def _quorum(found: QuorumView) -> Page:

@@ -53,7 +53,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.IP_ADDRESS,
             required=True,
             exclusive=True,
-            words="IPv4 or IPv6 address",
+            words="IPv4 or IPv6 address; 192.0.2.10/24 also sets prefix_length",
         ),
         PropertyDefinition(
             name="subnet_mask",

@@ -11,7 +11,7 @@ from quorate.model.fencing import FenceAction
 from quorate.model.history import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.objects import AsOf
+from quorate.schema.objects import AsOf, DesiredState
 
 Settings = dict[str, PropertyValue]
 
@@ -36,6 +36,8 @@ class ResourceEntry(Value, frozen=True, kw_only=True):
 class GroupEntry(Value, frozen=True, kw_only=True):
     """A group in a configuration file, with its resources by name."""
 
+    state: DesiredState | None = None
+    """If the group should be online or offline. Without it, the group stays as it is, and a new group is offline."""
     depends_on: str = ""
     """The groups and group sets that the group waits for."""
     resources: dict[str, ResourceEntry] = {}

@@ -10,6 +10,7 @@ from typing import Literal
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import Value
 from quorate.model.problems import Problem
+from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import ReplicaRole
 from quorate.model.resources.workload import GroupState, ShownResourceState
@@ -31,6 +32,14 @@ class AsOf(Value, frozen=True, kw_only=True):
     revision: int
     age_s: float
     answered_by: str
+
+
+class SettingView(Value, frozen=True, kw_only=True):
+    """Shows a property for people."""
+
+    name: str
+    value: PropertyValue
+    """A number is a text with its unit, or a word: `1 h`, `never`."""
 
 
 class NodeView(Value, frozen=True, kw_only=True):
@@ -92,6 +101,8 @@ class NodeView(Value, frozen=True, kw_only=True):
 
     Only the node that answers the request shows its process ids.
     """
+    settings: tuple[SettingView, ...] = ()
+    """The properties that differ from their defaults, or all of them on request."""
 
 
 class ReasonView(Value, frozen=True, kw_only=True):
@@ -167,6 +178,13 @@ class ResourceView(Value, frozen=True, kw_only=True):
     secrets_missing: tuple[str, ...] = ()
     """The names of secret properties whose values are missing after a restore. An administrator must set them again."""
     common: dict[str, PropertyValue] = {}
+    settings: tuple[SettingView, ...] = ()
+    """The properties that differ from their defaults, or all of them on request. Lists of resources have none."""
+
+    @property
+    def full_name(self) -> str:
+        """The name with the group, such as `web/address`, which no other resource has."""
+        return full_name(self.group, self.name)
 
 
 class ReplicaView(Value, frozen=True, kw_only=True):
@@ -219,6 +237,10 @@ class GroupView(Value, frozen=True, kw_only=True):
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
     properties: dict[str, PropertyValue] = {}
+    depends_on: str = ""
+    """The groups and group sets that the group waits for."""
+    settings: tuple[SettingView, ...] = ()
+    """The properties that differ from their defaults, or all of them on request."""
 
 
 class GroupPlaces(Value, frozen=True, kw_only=True):

@@ -26,7 +26,7 @@ class NewResource(Value, frozen=True, kw_only=True):
     names do not look secret. The request is refused if one of these properties cannot be secret."""
     common: dict[str, PropertyValue] = {}
     depends_on: str = ""
-    """The resources that the new resource depends on, as an expression: `[addr] and ([disk1] or [disk2])`."""
+    """The resources that the new resource depends on, as an expression: `address and (disk1 or disk2)`."""
     possible_owners: tuple[str, ...] = ()
     starts_after: tuple[str, ...] = ()
     """The resources of the group that start before the new resource and stop after it.
@@ -68,7 +68,7 @@ class CopyRequest(Value, frozen=True, kw_only=True):
     names: dict[str, str] = {}
     """The names for copies of the resources that the original depends on, by the name of the copied resource.
 
-    The default is `<name of the copy>-<name of the original>`.
+    A copy keeps the name if that is free in its group. Otherwise it gets `<name of the copy>-<name of the original>`.
     """
     properties: dict[str, PropertyValue] = {}
     """The private properties of the copy that should differ from those of the original."""

@@ -93,7 +93,7 @@ class Context(Protocol):
 
     @property
     def name(self) -> str:
-        """Return the name that the administrator gave to the resource."""
+        """Return the name of the resource. Other groups can use it too, so name files after `resource_id`."""
         ...
 
     @property

@@ -15,13 +15,14 @@ from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, RedirectResponse, Response, StreamingResponse
-from starlette.routing import Mount, Route
+from starlette.routing import Mount
 from starlette.staticfiles import StaticFiles
 
 from quorate.model.history import PastChangeView
 from quorate.output.changes import change_line
 from quorate.output.incidents import incident_page as incident_text
 from quorate.output.render import plain_lines
+from quorate.runtime.routes import Route
 from quorate.schema.dependencies import GroupDependencies, ImpactView
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 from quorate.schema.fencing import FenceDeviceList
@@ -212,7 +213,7 @@ class Console:
 
     async def _resource(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]
-        path = f"/v1/resources/{quote(name)}"
+        path = f"/v1/resources/{quote(name, safe='')}"
         summary, resource, found, impact, changes = await asyncio.gather(
             self._screen.summary(session),
             self._service.read(session, path, ResourceView),
@@ -241,7 +242,7 @@ class Console:
             text=text,
             settings=settings,
             owner=name,
-            settings_path=f"/settings/{kind}/{quote(name) or 'all'}",
+            settings_path=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
         )
 
     async def _settings(self, request: Request, session: str) -> Response:
@@ -249,7 +250,7 @@ class Console:
         summary, (kind, name, found) = await asyncio.gather(
             self._screen.summary(session), self._changing.properties(request, session)
         )
-        here = f"/settings/{kind}/{quote(name) or 'all'}"
+        here = f"/settings/{kind}/{quote(name, safe='') or 'all'}"
         more = None if kind != "cluster" else await cluster_settings(self._service, session)
         return self._screen.show("settings.html", session, summary, "", content=found, name=name, here=here, more=more)
 

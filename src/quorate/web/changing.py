@@ -81,7 +81,8 @@ class Changing:
         """Show the effects of new settings of a resource, or set them."""
         name = request.path_params["name"]
         summary, resource = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, f"/v1/resources/{quote(name)}", ResourceView)
+            self._screen.summary(session),
+            self._service.read(session, f"/v1/resources/{quote(name, safe='')}", ResourceView),
         )
         chosen = await self._type(session, resource.type)
         dialog = change_resource_dialog(request.url.path, resource, chosen, form)

@@ -214,6 +214,6 @@ def _entries(section: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it
 
 
 def _with_settings(entry: dict[str, Any]) -> dict[str, Any]:
-    kind: dict[str, Any] = {"type": entry["type"]} if "type" in entry else {}
-    rest = {name: _entries(name, value) for name, value in entry.items() if name not in {"type", "settings"}}
+    kind: dict[str, Any] = {name: entry[name] for name in ("type", "state") if name in entry}
+    rest = {name: _entries(name, value) for name, value in entry.items() if name not in {*kind, "settings"}}
     return {**kind, **entry.get("settings", {}), **rest}

@@ -11,12 +11,15 @@ from quorate.api.handlers.configuration_input import read_configuration
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
 from quorate.control.configuration.commands import FileInput
 from quorate.control.configuration.present import present_configuration, secret_notes
+from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.execution.read_context import ReadContext, as_of, copy_context, not_formed, run_in_thread
 from quorate.core.cluster_view import ClusterView
+from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
+from quorate.model.resources.names import full_name
 from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunRequest
 from quorate.schema.changes import ChangeResponse
@@ -35,7 +38,7 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
         view = context.view
         if view.cluster is None:
             raise not_formed(context)
-        found = present_configuration(view, types, mark)
+        found = present_configuration(view, types, mark, states=call.flag("states"))
         comments = [
             f"Configuration of cluster {view.cluster.record.name}.",
             "Change this file, look at the plan, and then let the cluster follow:",
@@ -71,7 +74,9 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     if not call.flag("ignore_agent"):
         view = copy_context(context).view
         objections = await in_thread(objections_of_types, view, wanted, context.types)
-        for name, entry in ((n, e) for group in wanted.groups.values() for n, e in group.resources.items()):
+        for name, entry in (
+            (full_name(g, n), e) for g, group in wanted.groups.items() for n, e in group.resources.items()
+        ):
             if name in objections:
                 new = CanRunRequest(type=entry.type, possible_owners=entry.possible_owners)
                 objections[name] = await objections_of_nodes(call, new, objections[name])
@@ -80,10 +85,16 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     given = FileInput(wanted, not content.problems, call.body.secrets, objections, absent)
     for _ in range(MAX_PLANS):
         try:
-            return await call.run_change(_use_once(await _plan(call, given, content)))
+            return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)
         except _PlanOutdated:
             continue
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
+
+
+def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:
+    """Return the condition that the groups which a file has started or stopped are online or offline."""
+    groups = [one.key.removeprefix(keys.INTENT_GROUP) for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]
+    return wait.all_of([wait.group_as_desired(view, group) for group in groups])
 
 
 class _PlanOutdated(Exception):

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, TypeVar
 
 from quorate.api.inputs import read_fields
+from quorate.model.amounts import read_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.schema.configuration import (
@@ -98,6 +99,8 @@ class _Reader:
             own = set(kind.__struct_fields__) - {"settings"}
             fields = {name: value for name, value in entry.items() if name in own}
             fields["settings"] = self.settings({n: v for n, v in entry.items() if n not in own}, path)
+        if isinstance(names := fields.get("depends_on"), list):  # YAML reads `[address, disk]` as a list
+            fields["depends_on"] = " and ".join(f"[{name}]" for name in names)
         if isinstance(fields.get("properties"), dict):
             fields["properties"] = self.settings(fields["properties"], f"{path}.properties")
         try:
@@ -123,13 +126,19 @@ class _Reader:
 
 
 def _with_texts(entry: dict[str, Any]) -> dict[str, Any]:
-    """Return a fence device whose plugs and parameters are texts, because people write numbers without quotes."""
+    """Return a fence device whose plugs and parameters are texts, because people write numbers without quotes.
+
+    Its times can have units.
+    """
 
     def text(value: object) -> object:
         return (
             str(value).lower() if isinstance(value, bool) else str(value) if isinstance(value, int | float) else value
         )
 
+    for name, unit in (("delay_ms", "ms"), ("timeout_s", "s")):
+        if (amount := read_amount(str(entry.get(name)), unit)) is not None:
+            entry = {**entry, name: amount}
     return {
         name: {n: text(v) for n, v in value.items()}
         if name in {"plugs", "parameters"} and isinstance(value, dict)

@@ -16,7 +16,8 @@ from quorate.api.inputs import read_fields
 from quorate.control.execution.access import Role, require_role
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
 from quorate.control.execution.combine import CombinedChange
-from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.execution.lookup import find_resource
+from quorate.control.execution.wait import Condition, all_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
@@ -103,7 +104,7 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
             raise Refused([error("change_count", where="changes", given=len(wanted), most=MAX_CHANGES)])
         for number, request in enumerate(wanted):
             try:
-                _demand_known_resource(request, changed)
+                _demand_known_resource(call.context.view, request, changed)
                 parts += await _note(call, known, request)
             except Refused as refused:
                 problems += _at(number, refused.problems)
@@ -118,22 +119,21 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
     return several_changes
 
 
-def _demand_known_resource(request: ChangeRequest, changed: set[str]) -> None:
+def _demand_known_resource(view: ClusterView, request: ChangeRequest, changed: set[str]) -> None:
     """Raise Refused if the request changes properties of a resource that an earlier request of the same change touches.
 
     The type of the resource judges new properties by the present ones, so it would judge wrong ones. `changed` has the
-    names of the touched resources in lower case.
+    ids of the touched resources.
     """
     kind, *names = [unquote(part).casefold() for part in request.path.split("/")[2:]] or [""]
-    if request.method == "PATCH" and (
-        (kind == "resources" and changed.intersection(names)) or (kind == "properties" and changed)
-    ):
+    spec = find_resource(view, names[0], []) if kind == "resources" and names else None
+    # A name that means no resource now could mean one that an earlier request creates, renames or moves.
+    is_touched = spec.id in changed if spec is not None else bool(changed)
+    if request.method == "PATCH" and kind in {"resources", "properties"} and is_touched:
         method, path = quoted(request.method), quoted(request.path)
         raise Refused([error("change_not_combinable", where="path", method=method, path=path)])
-    if kind == "resources":
-        changed.update((*names, str(request.body.get("name", "")).casefold()))
-    elif kind == "properties":
-        changed.add("")
+    if kind in {"resources", "properties"}:
+        changed.add(spec.id if spec is not None else "")
 
 
 async def _note(call: Call[SeveralChanges], known: tuple[SingleRoute, ...], request: ChangeRequest) -> list[_Part]:
@@ -222,10 +222,4 @@ def _all_met(view: ClusterView, parts: list[_Part], done: list[ChangeResult]) ->
     """
     if len(done) != len(parts):
         return lambda _: "pending"
-    conditions = [part.until(view, one) for part, one in zip(parts, done, strict=True) if part.until is not None]
-
-    def check(view: ClusterView) -> Outcome:
-        found = {condition(view) for condition in conditions}
-        return "failed" if "failed" in found else "pending" if "pending" in found else "done"
-
-    return check
+    return all_of([part.until(view, one) for part, one in zip(parts, done, strict=True) if part.until is not None])

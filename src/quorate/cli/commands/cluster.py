@@ -44,8 +44,7 @@ cluster.add_command(of_cluster)
 def set_properties(session: Session, properties: tuple[str, ...]) -> None:
     r"""Set properties of the cluster.
 
-    `quorate properties cluster` lists all properties. `NAME=` without a value restores the default. The names of
-    properties in Windows Server Failover Clustering (WSFC) work, too.
+    `quorate properties cluster` lists all properties. `NAME=` without a value restores the default.
 
     \b
     Example:

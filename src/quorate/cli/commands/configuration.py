@@ -35,8 +35,9 @@ def _file_option(function: Callable[..., None]) -> Callable[..., None]:
     metavar="MARK",
     help="Write only the objects that the configuration file with this mark has.",
 )
+@click.option("--states", is_flag=True, help="Write for each group if it should be online or offline.")
 @reads
-def export(session: Session, mark: str) -> None:
+def export(session: Session, mark: str, states: bool) -> None:
     r"""Write the configuration of the cluster as a file that you can edit.
 
     The file has the groups, resources, group sets, fence devices and alert receivers, and all settings that differ from
@@ -49,7 +50,8 @@ def export(session: Session, mark: str) -> None:
     """
     from quorate.schema.configuration import ConfigurationText
 
-    found = session.fetch(ConfigurationText, "configuration", query={"managed_by": mark} if mark else {})
+    query = ({"managed_by": mark} if mark else {}) | ({"states": "true"} if states else {})
+    found = session.fetch(ConfigurationText, "configuration", query=query)
     if session.as_json:
         return session.print_json(found)
     write_file_text(found.text)
@@ -63,7 +65,7 @@ def export(session: Session, mark: str) -> None:
     multiple=True,
     metavar="OBJECT/NAME=FILE",
     help="Set the secret value NAME of a resource, fence device or alert receiver to the first line of FILE. `-`: "
-    "standard input. If NAME is a list, each line is one entry.",
+    "standard input. If NAME is a list, each line is one entry. A resource can be GROUP/RESOURCE.",
 )
 @ignore_agent
 @changes
@@ -71,7 +73,8 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: b
     r"""Make the cluster as a configuration file says.
 
     All changes are made together, or none. `quorate history revert` takes them back together, too. Groups that are
-    online run on, unless the preview says something else. New groups are offline until you start them.
+    online keep running, unless the preview says something else. `state: online` starts a group, and `state: offline`
+    stops it. Without a state, a new group is offline.
 
     Objects that are not in the file any more are removed only if they have the mark of this file (managed_by).
 

@@ -70,8 +70,8 @@ def create(session: Session, name: str, preferred: str, failback: str | None, pr
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a group.
 
-    `quorate properties group GROUP` lists the properties. `NAME=` without a value restores the default. The names of
-    properties in Windows Server Failover Clustering (WSFC) work, too. If one value is wrong, nothing is changed.
+    `quorate properties group GROUP` lists the properties. `NAME=` without a value restores the default. If one
+    value is wrong, nothing is changed.
 
     \b
     Example:
@@ -219,8 +219,8 @@ def cancel_move(session: Session, name: str) -> None:
 def depends_on(session: Session, name: str, expression: str) -> None:
     r"""Set which groups must be online before a group starts.
 
-    EXPRESSION names groups that must be online, and group sets that must be ready, for example "[db] and ([mail] or
-    [files])". EXPRESSION replaces the former dependencies of the group. Without EXPRESSION, the group waits for no
+    EXPRESSION names groups that must be online, and group sets that must be ready, for example "db and (mail or
+    files)". EXPRESSION replaces the former dependencies of the group. Without EXPRESSION, the group waits for no
     other group.
 
     A group that already runs is not affected. After the time in the cluster property group_dependency_timeout_s, a
@@ -228,7 +228,7 @@ def depends_on(session: Session, name: str, expression: str) -> None:
 
     \b
     Example:
-      quorate group depends-on web "[db]"
+      quorate group depends-on web db
     """
     from quorate.schema.group_sets import GroupDependencyRequest
 
@@ -315,9 +315,10 @@ def list_groups(session: Session, text: str) -> None:
 
 @group.command()
 @click.argument("name", metavar="GROUP")
+@click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
 @reads
-def show(session: Session, name: str) -> None:
-    r"""Show one group with its resources.
+def show(session: Session, name: str, with_defaults: bool) -> None:
+    r"""Show one group, with its resources and the properties that differ from their defaults.
 
     \b
     Example:
@@ -325,7 +326,7 @@ def show(session: Session, name: str) -> None:
     """
     from quorate.schema.objects import GroupView
 
-    session.show(session.fetch(GroupView, "groups", name))
+    session.show(session.fetch(GroupView, "groups", name, query={"all": "true"} if with_defaults else None))
 
 
 group.add_command(group_report)

@@ -36,8 +36,8 @@ def _set_options(function: Callable[P, R]) -> Callable[P, R]:
             "--depends-on",
             default=None,
             metavar="EXPRESSION",
-            help='Start the groups of this set only after these other sets are ready, for example "[databases] and '
-            '[files]".',
+            help='Start the groups of this set only after these other sets are ready, for example "databases and '
+            'files".',
         ),
         click.option(
             "--global/--not-global",

@@ -39,8 +39,9 @@ def list_nodes(session: Session) -> None:
 
 @node.command()
 @click.argument("name", metavar="NODE")
+@click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
 @reads
-def show(session: Session, name: str) -> None:
+def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one node: its state, vote, groups and addresses.
 
     \b
@@ -49,7 +50,7 @@ def show(session: Session, name: str) -> None:
     """
     from quorate.schema.objects import NodeView
 
-    session.show(session.fetch(NodeView, "nodes", name))
+    session.show(session.fetch(NodeView, "nodes", name, query={"all": "true"} if with_defaults else None))
 
 
 @node.command()

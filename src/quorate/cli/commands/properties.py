@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
 
 from quorate.cli.property_values import given_properties
 from quorate.cli.session import Session, changes, ignore_agent, reads
-from quorate.model.common_properties import CLASSES
+from quorate.model.amounts import amount_text
+from quorate.model.common_properties import CLASSES, find_common
+from quorate.model.resources.properties import with_unit
+from quorate.model.resources.resource_type import NEVER_MS
 from quorate.output.page import Page, Section, Table
 from quorate.output.property_value import value_text
 
@@ -20,8 +24,9 @@ if TYPE_CHECKING:
 @click.command()
 @click.argument("kind", required=False, type=click.Choice(CLASSES), metavar="[CLASS]")
 @click.argument("name", default="", metavar="[NAME]")
+@click.option("--wsfc", is_flag=True, help="Show plain numbers, and the names of Windows Server Failover Clustering.")
 @reads
-def properties(session: Session, kind: str | None, name: str) -> None:
+def properties(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
     r"""Show properties of the cluster, nodes, groups and other objects.
 
     CLASS is cluster, node, group, set (group sets), resource, type (resource types), network or interface. Without
@@ -29,7 +34,7 @@ def properties(session: Session, kind: str | None, name: str) -> None:
     shown.
 
     For each property, the table shows the value that is set, the value in use if it is different, and the source of the
-    value. The table also shows the unit, the range, and the name in Windows Server Failover Clustering (WSFC).
+    value. The table also shows which values are allowed.
 
     \b
     Example:
@@ -39,7 +44,7 @@ def properties(session: Session, kind: str | None, name: str) -> None:
 
     query = {key: text for key, text in (("kind", kind), ("object", name)) if text}
     found = session.fetch(PropertyList, "properties", query=query)
-    session.show(found, properties_page)
+    session.show(found, lambda found: properties_page(found, wsfc=wsfc))
 
 
 @click.command("set")
@@ -55,7 +60,7 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
 
     \b
     Example:
-      quorate set group/web priority=3000 resource/site restart_threshold=1
+      quorate set group/web priority=3000 resource/web/site restart_threshold=1
     """
     from quorate.model.problems import Refused, error
     from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
@@ -82,7 +87,6 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
 
 def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[str, PropertyValue]:
     from quorate.cli.resource_settings import finder_of
-    from quorate.model.common_properties import CLASSES, find_common
 
     settable = CLASSES[kind].settable if kind in CLASSES else ()
     private = kind == "resource" and any(find_common(settable, word.partition("=")[0]) is None for word in given)
@@ -94,12 +98,13 @@ def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[st
     return given_properties("PROPERTY=VALUE", given, find)
 
 
-def properties_page(found: PropertyList) -> Page:
+def properties_page(found: PropertyList, *, wsfc: bool) -> Page:
     """Return a page with one table for each object."""
     return Page(
         tuple(
             Section(
-                heading=f"{one.kind} {one.name}" if one.name else f"Defaults of a new {one.kind}", table=_table(one)
+                heading=f"{one.kind} {one.name}" if one.name else f"Defaults of a new {one.kind}",
+                table=_wsfc_table(one) if wsfc else _table(one),
             )
             for one in found.objects
         )
@@ -107,6 +112,26 @@ def properties_page(found: PropertyList) -> Page:
 
 
 def _table(one: ObjectProperties) -> Table:
+    rows = []
+    for entry in one.properties:
+        definition = find_common(CLASSES[one.kind].settable, entry.name)
+        text = partial(_text, definition)
+        allowed = [*entry.choices, *(word for _, word in (definition.named_numbers if definition else ()))]
+        low, high = entry.minimum, entry.maximum
+        if low is not None and high is not None and high - low >= len(allowed):
+            first, last = amount_text(low, entry.unit), amount_text(high, entry.unit)
+            allowed.insert(0, f"{first} or more" if high == NEVER_MS else f"{first} to {last}")
+        effective = "" if entry.effective == entry.value else text(entry.effective)
+        if entry.name != "display_name":  # the name of a type in WSFC
+            rows.append((entry.name, text(entry.value), effective, entry.source, " | ".join(allowed)))
+    return Table(("property", "value", "value in use", "source", "allowed"), tuple(rows))
+
+
+def _text(definition: PropertyDefinition | None, value: PropertyValue) -> str:
+    return value_text(with_unit(definition, value) if definition is not None else value)
+
+
+def _wsfc_table(one: ObjectProperties) -> Table:
     rows = []
     for entry in one.properties:
         effective = "" if entry.effective == entry.value else value_text(entry.effective)

@@ -63,7 +63,7 @@ def resource() -> None:
     "--depends-on",
     default="",
     metavar="EXPRESSION",
-    help='Run the resource only while these resources are online, for example "[addr] and ([disk1] or [disk2])".',
+    help='Run the resource only while these resources are online, for example "address and (disk1 or disk2)".',
 )
 @click.option(
     "--possible-owner",
@@ -143,7 +143,7 @@ def create(
     "--depends-on",
     default=None,
     metavar="EXPRESSION",
-    help='Replace all dependencies of the resource, for example with "[addr]". An empty text removes them.',
+    help='Replace all dependencies of the resource, for example with "address,disk". An empty text removes them.',
 )
 @click.option(
     "--possible-owner",
@@ -437,17 +437,20 @@ def list_resources(session: Session, text: str) -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
+@click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
 @reads
-def show(session: Session, name: str) -> None:
-    r"""Show one resource with its properties.
+def show(session: Session, name: str, with_defaults: bool) -> None:
+    r"""Show one resource, with the properties that differ from their defaults.
+
+    If several groups have a resource with this name, write GROUP/NAME.
 
     \b
     Example:
-      quorate resource show site
+      quorate resource show web/site
     """
     from quorate.schema.objects import ResourceView
 
-    session.show(session.fetch(ResourceView, "resources", name))
+    session.show(session.fetch(ResourceView, "resources", name, query={"all": "true"} if with_defaults else None))
 
 
 for command in (checkpoint, maintenance, add_dependency, remove_dependency, can_depend, dependencies, impact):

@@ -166,8 +166,8 @@ def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
     cells = (
         Cell(printable_text(resource.name)),
         shown_sign(sign),
-        Cell(printable_text(readable(resource.type))),
+        Cell(printable_text(resource.type)),
         Cell(summary.clock.when(resource.changed_at) if resource.changed_at else ""),
         Cell(printable_text(reason)),
     )
-    return Row(cells, "resources", resource.name, _sentences(f"{resource.name}: {sign[1]}", reason))
+    return Row(cells, "resources", resource.full_name, _sentences(f"{resource.name}: {sign[1]}", reason))

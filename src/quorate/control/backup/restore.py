@@ -46,7 +46,7 @@ from quorate.core.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreAnswer, RestoreItem, RestoreRequest
 from quorate.model.base import Damaged, replace
-from quorate.model.problems import Problem, Refused, error, has_errors, warning
+from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Snapshot
 from quorate.model.resources.workload import GroupIntent, GroupSpec, wants_online
 from quorate.model.versions import LOWEST_RELEASE
@@ -98,6 +98,8 @@ async def restore(
         cluster=manifest.cluster_name, revision=manifest.revision, at=manifest.at, preview=request.preview
     )
     if request.preview:
+        # A preview does no harm, so it only says what the restore needs --force for.
+        problems = [replace(one, severity=Severity.WARNING) if one.override == "--force" else one for one in problems]
         return replace(answer, items=tuple(item for unit in found for item in unit.items), problems=tuple(problems))
     if has_errors(problems):
         raise Refused(dict.fromkeys(problems))

@@ -42,6 +42,7 @@ from quorate.model.common_properties import (
 from quorate.model.problems import Problem, error, quoted, warning
 from quorate.model.records import KeyValue, Position
 from quorate.model.resources.dependency import Expression, providers
+from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
 
 MAX_OBJECTS: Final = 100_000
@@ -91,7 +92,7 @@ def unloaded_types(wanted: BackupContents, types: TypeCatalogue) -> list[Problem
 
     The resources of such a type are checked only during the real restore.
     """
-    used = {spec.type for spec in wanted.resources.values()}
+    used = {spec.type for spec in wanted.resources.values() if not unit_of(spec.type)}
     others = sorted((used - set(types.names())) | wanted.types.keys())
     return [warning("type_not_loaded", type=name) for name in others]
 
@@ -135,7 +136,8 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         yield from _placed(f"resource_type/{name}", registration_problems(record, types, count))
     for resource in list(wanted.resources.values()):
         yield from _placed(
-            f"resource/{resource.name}", _resource(wanted, resource, view.resources_of.get(resource.group, {}), types)
+            f"resource/{view.resource_name(resource)}",
+            _resource(wanted, resource, view.resources_of.get(resource.group, {}), types),
         )
     for members in view.resources_of.values():
         first = next(iter(members.values()), None)
@@ -144,7 +146,7 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
                 view, first.group, first.id, first.name, first.depends_on, first.starts_after
             )
     yield from _names("group", (spec.name for spec in wanted.groups.values()))
-    yield from _names("resource", (spec.name for spec in wanted.resources.values()))
+    yield from _names("resource", map(view.full_name, wanted.resources.values()))
     yield from _names("group set", (spec.name for spec in wanted.sets.values()))
 
 

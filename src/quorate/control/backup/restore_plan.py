@@ -34,6 +34,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import Absent, Guard, Put, Snapshot, Unchanged, Write, guard
+from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.secret import Secret
 from quorate.model.topology import NetworkSpec
@@ -83,7 +84,6 @@ def find_differences(
     Removed groups come first, because their names become free for other groups.
     """
     kept_names = {keys.name("group", spec.name) for spec in wanted.groups.values()}
-    kept_names |= {keys.name("resource", spec.name) for spec in wanted.resources.values()}
     removed_groups = sorted(group for group in view.groups if group not in wanted.groups)
     found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _restored_types(view, wanted)
     members = wanted.members()
@@ -203,12 +203,12 @@ def _group(
             RestoreItem(action="changed", kind="group", name=spec.name, detail=_fields(known.record, spec))
         )
     for resource in (members[key] for key in sorted(members)):
-        _resource(view, resource, unit, kept_names)
+        _resource(view, resource, full_name(spec.name, resource.name), unit)
         if resource.id in wanted.values and resource.id not in view.resources:  # otherwise it has newer values
             unit.writes.append(put(keys.STORED_VALUES + resource.id, wanted.values[resource.id]))
     for resource in (there[key] for key in sorted(there) if key not in wanted.resources):
         unit.guards.append(guard(keys.SPEC_RESOURCE + resource.id, view.resources[resource.id]))
-        _delete_resource(view, resource, unit, kept_names)
+        _delete_resource(view, resource, unit)
     intent, before = view.intent(group), wanted.intents.get(group, GroupIntent())
     states = (before.persistent_state, before.own_states) if restore_group_states else (False, {})
     if not unit.items and (not restore_group_states or states == (intent.persistent_state, intent.own_states)):
@@ -227,30 +227,26 @@ def _group(
     return unit
 
 
-def _resource(view: ClusterView, spec: ResourceSpec, unit: RestoreUnit, kept_names: set[str]) -> None:
+def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreUnit) -> None:
     known = view.resources.get(spec.id)
     if known is not None and known.record == spec:
         return
-    action = RestoreItem(action="added", kind="resource", name=spec.name, detail=_contents(spec))
+    action = RestoreItem(action="added", kind="resource", name=name, detail=_contents(spec))
     if known is not None:
-        action = RestoreItem(action="changed", kind="resource", name=spec.name, detail=_fields(known.record, spec))
+        action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(known.record, spec))
         kept = {point.id for point in spec.checkpoints}
         unit.writes += saved_data_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
-        if known.record.name != spec.name:
-            _free_name(unit, keys.name("resource", known.record.name), kept_names)
     unit.items.append(action)
     unit.guards.append(guard(keys.SPEC_RESOURCE + spec.id, known))
     unit.writes.append(put(keys.SPEC_RESOURCE + spec.id, spec))
-    unit.names[keys.name("resource", spec.name)] = spec.id
 
 
-def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreUnit, kept_names: set[str]) -> None:
-    unit.items.append(RestoreItem(action="removed", kind="resource", name=spec.name))
+def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreUnit) -> None:
+    unit.items.append(RestoreItem(action="removed", kind="resource", name=view.full_name(spec)))
     unit.deleted.append(spec)
     unit.guards += deletion_guards(view, [spec])
     unit.writes.append(delete(keys.SPEC_RESOURCE + spec.id))
     unit.writes += resource_data_deletions(view, spec)
-    _free_name(unit, keys.name("resource", spec.name), kept_names)
 
 
 def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: BackupContents) -> RestoreUnit:
@@ -263,7 +259,7 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
     for resource in view.resources_of.get(group, {}).values():
         if resource.id in wanted.resources:
             continue
-        _delete_resource(view, resource, unit, kept_names)
+        _delete_resource(view, resource, unit)
     assignment = view.assignments.get(group)
     if assignment is not None:
         unit.guards.append(guard(keys.ASSIGNMENT + group, assignment))

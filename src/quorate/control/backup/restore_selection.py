@@ -26,7 +26,7 @@ from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.archive import Backup, BackupEntry
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
-from quorate.model.base import Damaged, MutableState, decode, replace
+from quorate.model.base import Damaged, MutableState, decode, encode, replace
 from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
@@ -86,6 +86,12 @@ class BackupContents(MutableState):
     """The keys that the programs of each group have stored, by the id of the group."""
     values: dict[str, GroupData] = {}
     """The values that the type of each resource has stored, by the id of the resource."""
+
+    def as_view(self) -> ClusterView:
+        """Return a cluster with these groups and resources, which tells their names after the restore."""
+        specs = [(keys.SPEC_GROUP + own, encode(spec)) for own, spec in self.groups.items()]
+        specs += [(keys.SPEC_RESOURCE + own, encode(spec)) for own, spec in self.resources.items()]
+        return ClusterView().copy_with_writes(specs)
 
     def members(self) -> dict[str, dict[str, ResourceSpec]]:
         """Return the resources of each group. Groups without resources are not included."""

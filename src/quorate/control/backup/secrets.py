@@ -83,18 +83,19 @@ def restore_secrets(
     the same change has set them.
     """
     problems: list[Problem] = []
+    after = wanted.as_view()
     for key, device in wanted.fences.items():
         fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE))
         present = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
-        wanted.fences[key] = _restore_secret_values(device, present, own, saved, problems, preview=preview)
+        wanted.fences[key] = _restore_secret_values(after, device, present, own, saved, problems, preview=preview)
     for key, receiver in wanted.receivers.items():
         known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT))
         present = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
-        wanted.receivers[key] = _restore_secret_values(receiver, present, own, saved, problems, preview=preview)
+        wanted.receivers[key] = _restore_secret_values(after, receiver, present, own, saved, problems, preview=preview)
     for own_id, spec in wanted.resources.items():
         resource = view.resources.get(own_id)
         present = resource.record.secrets if resource is not None else {}
-        wanted.resources[own_id] = _restore_secret_values(spec, present, own, saved, problems, preview=preview)
+        wanted.resources[own_id] = _restore_secret_values(after, spec, present, own, saved, problems, preview=preview)
     return list(dict.fromkeys(problems))
 
 
@@ -107,6 +108,7 @@ def _is_same_receiver(present: AlertReceiver, wanted: AlertReceiver) -> bool:
 
 
 def _restore_secret_values(
+    view: ClusterView,
     holder: H,
     present: Mapping[str, Secret],
     own: SecretKeys,
@@ -128,7 +130,7 @@ def _restore_secret_values(
                 problems.append(error("pass_phrase_wrong", where=holder.name, secret=secret_name, problem=problem))
         if value is None:
             made[name] = now or Secret(set_by=secret.set_by)
-            problems += _not_restored(holder, name, secret, now)
+            problems += _not_restored(view, holder, name, secret, now)
         elif now is not None and (_has_same_origin(now, secret) if preview else is_same_secret(now, value, place, own)):
             made[name] = now
         else:
@@ -140,9 +142,9 @@ def _has_same_origin(present: Secret, saved: Secret) -> bool:
     return not present.missing and present.set_by == saved.set_by
 
 
-def _not_restored(holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:
+def _not_restored(view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:
     """Return a warning about a secret value that was not restored, unless the same value is set now."""
-    secret_name, command = describe_secret(holder, name), how_to_set(holder, name)
+    secret_name, command = describe_secret(holder, name), how_to_set(view, holder, name)
     if now is None or now.missing:
         return [warning("secret_not_restored", where=holder.name, secret=secret_name, command=command)]
     if now.set_by != secret.set_by:

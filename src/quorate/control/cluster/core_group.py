@@ -60,7 +60,7 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
         group_name = _free_name(GROUP_NAME, (known.record.name for known in view.groups.values()))
         new_group = NewGroup(name=group_name, properties={"description": "the cluster's own address"})
         combined.add(create_group(view, new_group, replace(change_context, id=CORE_GROUP)))
-    resource_name = _free_name(ADDRESS_NAME, (known.record.name for known in view.resources.values()))
+    resource_name = _free_name(ADDRESS_NAME, (one.name for one in view.resources_of.get(CORE_GROUP, {}).values()))
     new_address = NewResource(name=resource_name, group=CORE_GROUP, type="ip_address", properties=properties)
     combined.add(create_resource(combined.view, new_address, replace(change_context, id=CORE_ADDRESS)))
     combined.add(group_online(combined.view, CORE_GROUP, change_context))

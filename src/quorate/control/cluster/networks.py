@@ -127,7 +127,11 @@ def addresses_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
 
     found = [k.record for k in view.resources.values() if k.record.type == "ip_address"]
     return tuple(
-        sorted(r.name for r in found if any(refers(r.properties.get(name)) for name in ("address", "network")))
+        sorted(
+            view.resource_name(r)
+            for r in found
+            if any(refers(r.properties.get(name)) for name in ("address", "network"))
+        )
     )
 
 

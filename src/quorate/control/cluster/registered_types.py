@@ -47,7 +47,7 @@ def register_type(
     elif isinstance(manifest := change_context.types.read_code(name, record.code), str):
         problems.append(error("type_code_unusable", where="code", type=name, reason=manifest))
     else:
-        problems += [problem for spec in _users(view, name) for problem in _misfits(spec, manifest)]
+        problems += [problem for spec in _users(view, name) for problem in _misfits(view, spec, manifest)]
     if has_errors(problems):
         raise Refused(problems)
     key, answer = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
@@ -79,7 +79,7 @@ def _registered_name(view: ClusterView, name: str) -> str | None:
     return next((known for known in view.registered_types if known.casefold() == name.casefold()), None)
 
 
-def _misfits(spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
+def _misfits(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
     """Return why an existing resource cannot use a new version of its type."""
     reasons = [
         problem.what
@@ -91,7 +91,12 @@ def _misfits(spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
     if fields := [name for name in spec.__struct_fields__ if getattr(spec, name) != getattr(needed, name)]:
         reasons.append(f"it changes {', '.join(fields)}")
     for reason in reasons:
-        yield error("type_does_not_fit", where=f"resource.{spec.name}", resource=spec.name, reason=reason)
+        yield error(
+            "type_does_not_fit",
+            where=f"resource.{view.resource_name(spec)}",
+            resource=view.resource_name(spec),
+            reason=reason,
+        )
 
 
 def unregister_type(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
@@ -103,8 +108,10 @@ def unregister_type(view: ClusterView, name: str, change_context: ChangeContext)
     if known is None:
         raise Refused([unknown_name("registered resource type", name, view.registered_types, "name")])
     if users := _users(view, name):
-        names = ", ".join(spec.name for spec in users)
-        raise Refused([error("type_in_use", where="name", type=name, resources=names, first=users[0].name)])
+        names = ", ".join(map(view.resource_name, users))
+        raise Refused(
+            [error("type_in_use", where="name", type=name, resources=names, first=view.resource_name(users[0]))]
+        )
     key = keys.SPEC_TYPE + name  # `create_resource` writes this key again, so the guard also covers a new resource
     change = Change((guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
     return audited(change, change_context, "unregister", "resource_type")

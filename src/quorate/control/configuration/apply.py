@@ -5,7 +5,8 @@ All changes are made in one transaction, or none. Objects that are as in the fil
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import chain
 from typing import Final
 
 from quorate.control.cluster import networks
@@ -17,21 +18,25 @@ from quorate.control.configuration.groups import (
     change_fence_devices,
     change_group_dependencies,
     change_group_sets,
+    change_group_states,
     change_groups,
 )
+from quorate.control.configuration.present import desired_state
 from quorate.control.configuration.resources import change_resources
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
 from quorate.control.execution.combine import CombinedChange
-from quorate.control.execution.names import name_taken
+from quorate.control.execution.names import ambiguous_name, name_taken
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.specifications import class_of, known_record, object_change, present_record
 from quorate.control.groups.resource_definition import objections_of_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
+from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.history import ObjectChange, Plain
+from quorate.model.history import FieldChange, ObjectChange, Plain
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import guard
+from quorate.model.resources.names import full_name
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
@@ -85,16 +90,19 @@ def compare_configuration(
 
 
 def objections_of_types(view: ClusterView, wanted: Configuration, types: TypeCatalogue) -> dict[str, Sequence[Problem]]:
-    """Return what the types of new and changed resources have against their properties, by the name of the resource.
+    """Return what the types of new and changed resources have against their properties, by `GROUP/NAME`.
 
     This can take seconds, so run it in a thread.
     """
     found = dict[str, Sequence[Problem]]()
-    for group in wanted.groups.values():
+    for group_name, group in wanted.groups.items():
+        spec = view.find(view.groups, group_name)
         for name, entry in group.resources.items():
-            present = view.find(view.resources, name)
+            present = view.member(spec.id, name) if spec is not None else None
             if present is None or entry.properties != present.properties:
-                found[name] = objections_of_type(types, name, entry.type, entry.properties, present)
+                found[full_name(group_name, name)] = objections_of_type(
+                    types, name, entry.type, entry.properties, present
+                )
     return found
 
 
@@ -110,6 +118,7 @@ def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeCon
     change_fence_devices(commands)
     change_alert_receivers(commands)
     delete_unlisted(commands)
+    change_group_states(commands)
     _check_secrets(commands)
     return commands
 
@@ -117,17 +126,16 @@ def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeCon
 def _check_names(commands: FileCommands) -> None:
     """Add a problem for each name that two objects of the same kind have. Upper and lower case do not matter."""
     wanted = commands.given.wanted
-    members = [(f"groups.{group}.resources", name) for group, one in wanted.groups.items() for name in one.resources]
-    kinds = {
-        "group": [("groups", name) for name in wanted.groups],
-        "resource": members,
-        "group set": [("group_sets", name) for name in wanted.group_sets],
-        "fence device": [("fence_devices", name) for name in wanted.fence_devices],
-        "alert receiver": [("alert_receivers", name) for name in wanted.alert_receivers],
-    }
-    for kind, names in kinds.items():
+    sections: list[tuple[str, str, Iterable[str]]] = [
+        ("group", "groups", wanted.groups),
+        *(("resource", f"groups.{group}.resources", one.resources) for group, one in wanted.groups.items()),
+        ("group set", "group_sets", wanted.group_sets),
+        ("fence device", "fence_devices", wanted.fence_devices),
+        ("alert receiver", "alert_receivers", wanted.alert_receivers),
+    ]
+    for kind, section, names in sections:
         seen = set[str]()
-        for section, name in names:
+        for name in names:
             if name.casefold() in seen:
                 commands.problems.append(name_taken(kind, name, f"{section}.{name}"))
             seen.add(name.casefold())
@@ -136,10 +144,17 @@ def _check_names(commands: FileCommands) -> None:
 def _check_secrets(commands: FileCommands) -> None:
     """Add a problem for each given secret that the file does not name."""
     wanted = commands.given.wanted
-    named = {name: entry.secrets for group in wanted.groups.values() for name, entry in group.resources.items()}
     for holder, secrets in commands.given.secrets.items():
+        named = {
+            full_name(group, name): entry.secrets
+            for group, one in wanted.groups.items()
+            for name, entry in one.resources.items()
+            if holder in {name, full_name(group, name)}
+        }
+        if len(named) > 1:
+            commands.problems.append(ambiguous_name(holder, named, ""))
         others = (wanted.fence_devices.get(holder), wanted.alert_receivers.get(holder))
-        known = {*named.get(holder, ()), *(name for one in others if one is not None for name in one.secrets)}
+        known = {*chain(*named.values()), *(name for one in others if one is not None for name in one.secrets)}
         commands.problems += [
             error("secret_not_in_file", secret=name, name=holder) for name in secrets if name not in known
         ]
@@ -163,6 +178,12 @@ def _changed_objects(view: ClusterView, combined: CombinedChange) -> tuple[Objec
         change = object_change(combined.view, key, before, after) if class_of(key) is not None else None
         if change is not None:
             found.append(_short(change, after or {}))
+    for key in combined.writes:
+        group = combined.view.groups.get(key.removeprefix(keys.INTENT_GROUP))
+        old, new = (desired_state(one, key.removeprefix(keys.INTENT_GROUP)) for one in (view, combined.view))
+        if group is not None and old != new:
+            state = FieldChange(field="state", before=old, after=new)
+            found.append(ObjectChange(action="changed", kind="group", name=group.record.name, key=key, fields=(state,)))
     return tuple(found)
 
 

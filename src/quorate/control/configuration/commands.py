@@ -22,6 +22,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.common_properties import PropertyClass, find_common
 from quorate.model.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.secret import Secret
 from quorate.runtime.threads import stop_if_abandoned
@@ -43,7 +44,7 @@ class FileInput(LocalValue):
     secrets: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
     """The lines of the given secrets, by the name of its object and the name of the secret."""
     objections: Mapping[str, Sequence[Problem]] = {}
-    """What the types of resources have against the properties in the file, by the name of the resource."""
+    """What the types of resources have against the properties in the file, by `GROUP/NAME`."""
     absent_agents: frozenset[str] = frozenset()
     """The fence agents that this node does not have."""
 
@@ -132,7 +133,7 @@ class FileCommands:
         known = known_record(self.view, key)
         missing = {name: Secret() for name in names if known is not None and name not in known.record.secrets}
         if missing:
-            self.run(path, lambda *_: add_missing_secret_names(known, key, missing))
+            self.run(path, lambda view, _: add_missing_secret_names(view, known, key, missing))
 
 
 def complete(kind: PropertyClass, settings: Settings) -> Settings:
@@ -150,7 +151,7 @@ def _placed(path: str, problem: Problem) -> Problem:
         where = ""
     override = problem.override if problem.override == IGNORE_AGENT else None
     if problem.code in {"property_required", "one_property_required"}:
-        problem = _for_file(problem, path.partition(".resources.")[2])
+        problem = _for_file(problem, full_name(*path.removeprefix("groups.").partition(".resources.")[::2]))
     return replace(problem, where=f"{path}.{where}" if where else path, override=override)
 
 

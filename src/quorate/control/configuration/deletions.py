@@ -13,6 +13,7 @@ from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, resource
 from quorate.model import keys
 from quorate.model.resources.dependency import providers
+from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import ResourceSpec
 
 
@@ -21,11 +22,12 @@ def delete_unlisted(commands: FileCommands) -> None:
     wanted, view = commands.given.wanted, commands.view
     if not wanted.managed_by or not commands.given.is_complete:
         return
-    members = _folded(name for group in wanted.groups.values() for name in group.resources)
+    members = _folded(full_name(group, name) for group, one in wanted.groups.items() for name in one.resources)
     listed_groups, listed_sets = _folded(wanted.groups), _folded(wanted.group_sets)
 
     def is_unlisted(spec: Spec, listed: set[str]) -> bool:
-        return spec.managed_by == wanted.managed_by and spec.name.casefold() not in listed
+        name = view.full_name(spec) if isinstance(spec, ResourceSpec) else spec.name
+        return spec.managed_by == wanted.managed_by and name.casefold() not in listed
 
     for group_set in [known.record for known in view.sets.values() if is_unlisted(known.record, listed_sets)]:
         _delete(

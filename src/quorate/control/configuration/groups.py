@@ -7,7 +7,7 @@ from functools import partial
 from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.configuration.commands import MARK, FileCommands, complete
-from quorate.control.configuration.present import fence_entry, group_entry, receiver_entry, set_entry
+from quorate.control.configuration.present import desired_state, fence_entry, group_entry, receiver_entry, set_entry
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.model import keys
@@ -45,6 +45,15 @@ def _change_dependency(commands: FileCommands, name: str, entry: GroupEntry) -> 
     if spec is not None and group_entry(view, spec).depends_on != entry.depends_on:
         request = GroupDependencyRequest(depends_on=entry.depends_on)
         commands.run(f"groups.{name}", group_sets.set_group_dependency, spec.id, request)
+
+
+def change_group_states(commands: FileCommands) -> None:
+    """Start and stop the groups whose desired state is not the one in the file."""
+    for name, entry in commands.given.wanted.groups.items():
+        spec = commands.view.find(commands.view.groups, name)
+        if spec is not None and entry.state not in {None, desired_state(commands.view, spec.id)}:
+            command = groups.group_online if entry.state == "online" else groups.group_offline
+            commands.run(f"groups.{name}.state", command, spec.id)
 
 
 def change_group_sets(commands: FileCommands) -> None:

@@ -1,4 +1,4 @@
-"""Describe the present configuration as a configuration file has it, without defaults, secrets and states.
+"""Describe the present configuration as a configuration file has it, without defaults and secrets.
 
 `control.configuration.apply` compares these entries with those of a file. So a file that was just exported changes
 nothing.
@@ -31,6 +31,7 @@ from quorate.model.common_properties import (
 )
 from quorate.model.fencing import FenceDevice
 from quorate.model.resources.dependency import format_dependency
+from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.schema.configuration import (
@@ -42,6 +43,7 @@ from quorate.schema.configuration import (
     ResourceEntry,
     Settings,
 )
+from quorate.schema.objects import DesiredState
 
 
 class _Named(Protocol):
@@ -53,13 +55,18 @@ N = TypeVar("N", bound=_Named)
 E = TypeVar("E", GroupEntry, ResourceEntry, GroupSetEntry)
 
 
-def present_configuration(view: ClusterView, types: TypeCatalogue, mark: str | None = None) -> Configuration:
+def present_configuration(
+    view: ClusterView, types: TypeCatalogue, mark: str | None = None, *, states: bool = False
+) -> Configuration:
     """Return the configuration of the cluster.
 
-    With `mark`, return only the objects that the configuration file with this mark has.
+    With `mark`, return only the objects that the configuration file with this mark has. With `states`, include the
+    desired states of the groups.
     """
     groups = {
-        spec.name: _group_with_resources(view, types, spec, mark)
+        spec.name: replace(
+            _group_with_resources(view, types, spec, mark), state=desired_state(view, spec.id) if states else None
+        )
         for spec in _sorted(view.groups.values())
         if mark is None or spec.managed_by == mark
     }
@@ -100,12 +107,17 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
 
 def secret_notes(view: ClusterView, configuration: Configuration) -> list[str]:
     """Return the command that sets each secret which the configuration names."""
-    resources = {name for group in configuration.groups.values() for name in group.resources}
-    holders = [spec for spec in _sorted(view.resources.values()) if spec.name in resources]
+    resources = {full_name(group, name) for group, one in configuration.groups.items() for name in one.resources}
+    holders = [spec for spec in _sorted(view.resources.values()) if view.full_name(spec) in resources]
     devices = [spec for spec in _sorted(view.fence_devices.values()) if spec.name in configuration.fence_devices]
     receivers = [one for one in _sorted(view.alert_receivers.values()) if one.name in configuration.alert_receivers]
     all_holders: list[Holder] = [*holders, *devices, *receivers]
-    return [how_to_set(one, name) for one in all_holders for name in sorted(one.secrets)]
+    return [how_to_set(view, one, name) for one in all_holders for name in sorted(one.secrets)]
+
+
+def desired_state(view: ClusterView, group: str) -> DesiredState:
+    """Return if a group should be online or offline."""
+    return "online" if view.intent(group).persistent_state else "offline"
 
 
 def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:

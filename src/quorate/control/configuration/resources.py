@@ -7,15 +7,17 @@ from functools import partial
 
 from quorate.control.configuration.commands import FileCommands, complete
 from quorate.control.configuration.present import resource_entry
-from quorate.control.groups import checkpoints, move_resource, resource_definition
+from quorate.control.groups import checkpoints, resource_definition
+from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, replace
 from quorate.model.common_properties import RESOURCE
 from quorate.model.problems import error
+from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyKind
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.configuration import Configuration, ResourceEntry, Settings
-from quorate.schema.resources import MoveResourceRequest, NewCheckpoint, NewResource, ResourceChange
+from quorate.schema.resources import NewCheckpoint, NewResource, ResourceChange
 
 
 class _Member(LocalValue):
@@ -28,6 +30,14 @@ class _Member(LocalValue):
     @property
     def path(self) -> str:
         return f"groups.{self.group}.resources.{self.name}"
+
+    @property
+    def full_name(self) -> str:
+        return full_name(self.group, self.name)
+
+    def find(self, view: ClusterView) -> ResourceSpec | None:
+        group = view.find(view.groups, self.group)
+        return view.member(group.id, self.name) if group is not None else None
 
 
 def change_resources(commands: FileCommands) -> None:
@@ -43,12 +53,12 @@ def _members(wanted: Configuration) -> Iterator[_Member]:
 
 
 def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
-    """Create a missing resource, or move an existing one into its group.
+    """Create the resource if its group does not have it.
 
     Return the settings of the resource. Return None if there was a problem.
     """
     view, entry, path = commands.view, member.entry, member.path
-    spec = view.find(view.resources, member.name)
+    spec = member.find(view)
     settings = commands.marked(path, "resource", entry.settings, spec)
     if spec is None:
         secrets = _secrets(commands, member)
@@ -61,29 +71,21 @@ def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
             common=settings,
             possible_owners=entry.possible_owners,
         )
-        objections, later = commands.given.objections.get(member.name, ()), set(entry.secrets) - secrets.keys()
+        objections, later = commands.given.objections.get(member.full_name, ()), set(entry.secrets) - secrets.keys()
         create = partial(resource_definition.create_resource, objections=objections, later_secrets=later)
         is_made = commands.create(member.name, path, create, new)
         return (settings,) if is_made else None
-    manifest, group = commands.types.find(entry.type), view.find(view.groups, member.group)
-    is_elsewhere, began = group is not None and spec.group != group.id, len(commands.problems)
-    is_possible = spec.type in {entry.type, manifest.name if manifest is not None else ""}
-    if not is_possible:
-        where = f"{path}.type"
-        commands.problems.append(error("resource_type_differs", where=where, resource=spec.name, type=spec.type))
-    elif group is not None and is_elsewhere:
-        request = MoveResourceRequest(group=group.id)
-        is_possible = commands.run(path, move_resource.move_to_group, spec.id, request)
-    if is_elsewhere and not is_possible:  # the file may mean a new resource, whose name is taken
-        why, other = "; ".join(problem.what for problem in commands.problems[began:]), view.groups[spec.group]
-        taken = error("resource_in_other_group", where=path, resource=spec.name, group=other.record.name, why=why)
-        commands.problems[began:] = [taken]
-    return (settings,) if is_possible else None
+    manifest = commands.types.find(entry.type)
+    if spec.type in {entry.type, manifest.name if manifest is not None else ""}:
+        return (settings,)
+    name = view.resource_name(spec)
+    commands.problems.append(error("resource_type_differs", where=f"{path}.type", resource=name, type=spec.type))
+    return None
 
 
 def _change(commands: FileCommands, member: _Member, settings: Settings) -> None:
     view, entry, path = commands.view, member.entry, member.path
-    spec = view.find(view.resources, member.name)
+    spec = member.find(view)
     assert spec is not None, "it was created or found before"
     secrets = _secrets(commands, member)
     wanted = replace(entry, type=spec.type, settings=settings, secrets=tuple(sorted(entry.secrets)))
@@ -100,7 +102,7 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
         possible_owners=entry.possible_owners,
         starts_after=entry.starts_after,
     )
-    objections = commands.given.objections.get(member.name, ())
+    objections = commands.given.objections.get(member.full_name, ())
     commands.run(path, partial(resource_definition.change_resource, objections=objections), spec.id, request)
     _change_checkpoints(commands, member, spec)
 
@@ -109,7 +111,8 @@ def _secrets(commands: FileCommands, member: _Member) -> Settings:
     """Return the given values of the resource's secrets. A secret that is a list has one entry for each line."""
     manifest = commands.types.find(member.entry.type)
     found: Settings = {}
-    for name, lines in commands.given.secrets.get(member.name, {}).items():
+    given = commands.given.secrets
+    for name, lines in {**given.get(member.name, {}), **given.get(member.full_name, {})}.items():
         definition = manifest.find(name) if manifest is not None else None
         is_list = definition is not None and definition.kind is PropertyKind.STRINGS
         found[definition.name if definition is not None else name] = list(lines) if is_list else lines[0]

@@ -255,10 +255,11 @@ class EventDescriptions:
             state = now or ResourceFact(state="offline")
             before = self._states.get(resource.id, ResourceFact(state="offline"))
             self._states[resource.id] = state
+            name = view.resource_name(resource)
             if fact is not None:
-                yield from _describe_flags(resource, before.flags, state.flags)
+                yield from _describe_flags(name, resource, before.flags, state.flags)
             elif before.flags.maintained:
-                yield _maintenance_ended(resource)  # the maintenance ended because the group has a new owner
+                yield _maintenance_ended(name, resource)  # the maintenance ended because the group has a new owner
             if before.state == state.state or fact is None or known is None:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
             data: Data = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
@@ -267,15 +268,17 @@ class EventDescriptions:
                 "owner": node_name(view, known.record.owner),
                 "detail": f": {state.detail}" if state.detail else "",
             }
-            yield ClusterEvent("resource_state", resource.name, data, words)
+            yield ClusterEvent("resource_state", name, data, words)
 
 
-def _maintenance_ended(resource: ResourceSpec) -> ClusterEvent:
-    return ClusterEvent("resource_maintenance_ended", resource.name, {"group": resource.group})
+def _maintenance_ended(name: str, resource: ResourceSpec) -> ClusterEvent:
+    return ClusterEvent("resource_maintenance_ended", name, {"group": resource.group})
 
 
-def _describe_flags(resource: ResourceSpec, before: ResourceFlags, now: ResourceFlags) -> Iterator[ClusterEvent]:
-    name, action, data = resource.name, resource.embedded_failure_action, {"group": resource.group}
+def _describe_flags(
+    name: str, resource: ResourceSpec, before: ResourceFlags, now: ResourceFlags
+) -> Iterator[ClusterEvent]:
+    action, data = resource.embedded_failure_action, {"group": resource.group}
     if now.locked and not before.locked:
         yield ClusterEvent("resource_locked", name, data, {"detail": now.locked})
     elif before.locked and not now.locked:
@@ -283,7 +286,7 @@ def _describe_flags(resource: ResourceSpec, before: ResourceFlags, now: Resource
     if now.maintained and not before.maintained:
         yield ClusterEvent("resource_maintenance_began", name, data)
     elif before.maintained and not now.maintained:
-        yield _maintenance_ended(resource)
+        yield _maintenance_ended(name, resource)
     if now.found and now.found != before.found:
         more = {**data, "action": resource.already_running_action}
         yield ClusterEvent("resource_was_running", name, more, {"detail": now.found})

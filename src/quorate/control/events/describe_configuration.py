@@ -59,17 +59,20 @@ class SpecificationEvents:
         if now is not None and before is not None:
             yield from _compare(view, kind, now, before)
         elif kind in _KINDS_WITH_EVENTS and (one := now or before) is not None:
+            name = view.resource_name(one) if isinstance(one, ResourceSpec) else _name(one)
             data = {"group": one.group} if isinstance(one, ResourceSpec) else {}
-            yield ClusterEvent(f"{kind}_created" if now is not None else f"{kind}_deleted", _name(one), data)
+            yield ClusterEvent(f"{kind}_created" if now is not None else f"{kind}_deleted", name, data)
 
 
 def _compare(view: ClusterView, kind: str, now: Value, before: Value) -> Iterator[ClusterEvent]:
     former, name = _name(before), _name(now)
-    if former != name and kind != "node":
+    is_renamed = former != name
+    name = view.resource_name(now) if isinstance(now, ResourceSpec) else name
+    if is_renamed and kind != "node":
         yield ClusterEvent(f"{kind}_renamed", name, {"former": former})
     if isinstance(now, ResourceSpec) and isinstance(before, ResourceSpec) and now.group != before.group:
         group = view.groups[now.group].record.name if now.group in view.groups else now.group
-        yield ClusterEvent("resource_regrouped", now.name, {"group": now.group}, {"group": group})
+        yield ClusterEvent("resource_regrouped", name, {"group": now.group}, {"group": group})
     fields = [
         field
         for field in now.__struct_fields__

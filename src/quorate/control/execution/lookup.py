@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from ipaddress import ip_interface
 from typing import Final, TypeVar
 
-from quorate.control.execution.names import unknown_name
+from quorate.control.execution.names import ambiguous_name, unknown_name
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import NetworkInterface, network_statuses
 from quorate.core.reasons import node_name
@@ -47,12 +47,23 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
 def find_resource(
     view: ClusterView, name: str, problems: list[Problem], where: str = "resource"
 ) -> ResourceSpec | None:
-    """Return the resource with this name or id."""
-    found = view.resources.get(name)
-    spec = found.record if found else view.find(view.resources, name)
-    if spec is None:
-        problems.append(unknown_name("resource", name, [k.record.name for k in view.resources.values()], where))
-    return spec
+    """Return the resource with this id or `GROUP/NAME`, or the only resource with this name."""
+    if known := view.resources.get(name):
+        return known.record
+    group_name, has_group, own = name.rpartition("/")
+    specs = [known.record for known in view.resources.values()]
+    found = [spec for spec in specs if spec.name.casefold() == own.casefold()]
+    if has_group:
+        group = find_group(view, group_name, [])
+        found = [spec for spec in found if group is not None and spec.group == group.id]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        problems.append(ambiguous_name(name, map(view.full_name, found), where))
+    else:
+        names = map(view.full_name if has_group else view.resource_name, specs)
+        problems.append(unknown_name("resource", name, names, where))
+    return None
 
 
 MAX_DIGITS: Final = 18

@@ -43,10 +43,17 @@ def unknown_name(kind: str, name: str, known: Iterable[str], where: str) -> Prob
     The remedy in the problem suggests the most similar name that exists.
     """
     names = sorted(known)
-    shown = ", ".join(names[:10]) or "none"
-    shown += f" and {len(names) - 10} more" if len(names) > 10 else ""
-    similar = similar_name(name, names)
+    similar, shown = similar_name(name, names), _first_of(names)
     return error("name_unknown", where=where, similar=similar, kind=readable(kind), name=quoted(name), known=shown)
+
+
+def ambiguous_name(name: str, candidates: Iterable[str], where: str) -> Problem:
+    """Return the problem that several groups have a resource with this name."""
+    return error("name_ambiguous", where=where, name=quoted(name), candidates=_first_of(sorted(candidates)))
+
+
+def _first_of(names: list[str]) -> str:
+    return (", ".join(names[:10]) or "none") + (f" and {len(names) - 10} more" if len(names) > 10 else "")
 
 
 def unknown_input(kind: str, name: str, known: Iterable[str], where: str) -> Problem:

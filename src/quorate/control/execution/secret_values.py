@@ -8,6 +8,7 @@ from typing import Final, TypeVar
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change, put
 from quorate.core.authority.authority_view import Known
+from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import replace
 from quorate.model.fencing import FenceDevice
@@ -47,9 +48,10 @@ def describe_secret(holder: Holder, name: str) -> str:
     return f"{name} of {_NOUNS[type(holder)][0]} {holder.name}"
 
 
-def how_to_set(holder: Holder, name: str) -> str:
+def how_to_set(view: ClusterView, holder: Holder, name: str) -> str:
     """Return the command with which people set this secret value."""
-    return f"quorate {_NOUNS[type(holder)][1]} set {shlex.quote(holder.name)} --secret-file {name}=FILE"
+    shown = view.resource_name(holder) if isinstance(holder, ResourceSpec) else holder.name
+    return f"quorate {_NOUNS[type(holder)][1]} set {shlex.quote(shown)} --secret-file {name}=FILE"
 
 
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
@@ -87,7 +89,7 @@ def without_secret_values(holder: H) -> H:
     return replace(holder, secrets={name: Secret(set_by=secret.set_by) for name, secret in holder.secrets.items()})
 
 
-def decrypt_for_copy(spec: ResourceSpec, change_context: ChangeContext) -> dict[str, PropertyValue]:
+def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: ChangeContext) -> dict[str, PropertyValue]:
     """Return the secret values of a resource, so that a copy of the resource can encrypt them again for itself.
 
     Raises Refused if this node cannot decrypt one of the values.
@@ -98,14 +100,16 @@ def decrypt_for_copy(spec: ResourceSpec, change_context: ChangeContext) -> dict[
             assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
             made[name] = change_context.secret_keys.open(secret, place_of(spec, name))
         except CannotOpen as problem:
-            secret_name, command = describe_secret(spec, name), how_to_set(spec, name)
+            secret_name, command = describe_secret(spec, name), how_to_set(view, spec, name)
             raise Refused(
                 [error("secret_not_copied", where=spec.name, secret=secret_name, why=problem, command=command)]
             ) from problem
     return made
 
 
-def add_missing_secret_names(known: Known[H] | None, key: str, secrets: Mapping[str, Secret]) -> Change[ChangeResult]:
+def add_missing_secret_names(
+    view: ClusterView, known: Known[H] | None, key: str, secrets: Mapping[str, Secret]
+) -> Change[ChangeResult]:
     """Add the names of its secrets to an object that was created from the history or from a configuration file.
 
     Neither of them contains secret values, so an administrator must set them. `key` is the database key of the object.
@@ -118,7 +122,7 @@ def add_missing_secret_names(known: Known[H] | None, key: str, secrets: Mapping[
             "secret_missing",
             where=renewed.name,
             secret=describe_secret(renewed, name),
-            command=how_to_set(renewed, name),
+            command=how_to_set(view, renewed, name),
         )
         for name in secrets
     ]

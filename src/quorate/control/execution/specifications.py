@@ -134,7 +134,9 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
         for name in changed_fields(old, new)
         if action == "changed" or (old or new).get(name) not in ("", [], None)
     )
-    return ObjectChange(action=action, kind=found[0], name=title(key, before, after), key=key, fields=fields)
+    record = record_of(key, after or before or {}) if key.startswith(keys.SPEC_RESOURCE) else None
+    name = view.resource_name(record) if isinstance(record, ResourceSpec) else title(key, before, after)
+    return ObjectChange(action=action, kind=found[0], name=name, key=key, fields=fields)
 
 
 def _field_change(view: ClusterView, field: str, before: object, after: object) -> FieldChange:

@@ -86,7 +86,7 @@ async def try_new_checks(context: Context, changed: str, limit_s: float, *, unti
 
     await wait_for(context, are_tried, min(limit_s, NEW_CHECK_S))
     view = context.view
-    return [one for spec in _members(view, changed) for one in check_warnings(spec, resource_fact(view, spec))]
+    return [one for spec in _members(view, changed) for one in check_warnings(view, spec, resource_fact(view, spec))]
 
 
 def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec]:

@@ -6,7 +6,7 @@ The condition of the wait is checked each time the replica changes. The operatio
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Literal
 
 from quorate.control.execution.context import Context
@@ -103,6 +103,21 @@ def core_group_online(restart: str) -> Condition:
     def check(view: ClusterView) -> Outcome:
         outcome: Outcome = restarted(view) if restart else "done"
         return online(view) if outcome == "done" else outcome
+
+    return check
+
+
+def group_as_desired(view: ClusterView, group: str) -> Condition:
+    """Return the condition that a group is in the state that is desired now."""
+    return group_online(group) if view.intent(group).persistent_state else group_offline(group)
+
+
+def all_of(conditions: Sequence[Condition]) -> Condition:
+    """Return the condition that is done when all of these are done, and has failed when one has failed."""
+
+    def check(view: ClusterView) -> Outcome:
+        found = {condition(view) for condition in conditions}
+        return "failed" if "failed" in found else "pending" if "pending" in found else "done"
 
     return check
 

@@ -78,7 +78,9 @@ def remove_checkpoint(view: ClusterView, name: str, path: str, change_context: C
     found = next((known for known in spec.checkpoints if path in {known.path, known.id}), None)
     if found is None:
         there = ", ".join(known.path for known in spec.checkpoints) or "none"
-        raise Refused([error("checkpoint_unknown", where="path", resource=spec.name, path=path, checkpoints=there)])
+        raise Refused(
+            [error("checkpoint_unknown", where="path", resource=view.resource_name(spec), path=path, checkpoints=there)]
+        )
     left = tuple(known for known in spec.checkpoints if known is not found)
     deletions = saved_data_deletions(view, spec.id, [found])
     change = change_resource_spec(view, replace(spec, checkpoints=left), writes=deletions)
@@ -102,7 +104,7 @@ def list_checkpoints(context: Context, name: str) -> CheckpointList:
                 problem=saved.problem if saved is not None else "",
             )
         )
-    return CheckpointList(resource=spec.name, checkpoints=tuple(found))
+    return CheckpointList(resource=view.resource_name(spec), checkpoints=tuple(found))
 
 
 def checkpoint_problems(view: ClusterView) -> list[Problem]:
@@ -112,7 +114,8 @@ def checkpoint_problems(view: ClusterView) -> list[Problem]:
         spec = view.resources.get(resource)
         point = next((p for p in spec.record.checkpoints if p.id == own), None) if spec is not None else None
         if known.record.problem and spec is not None and point is not None:
-            name, reason, steps = spec.record.name, known.record.problem, _steps_to_save(known.record.needed_limit_kib)
+            name = view.resource_name(spec.record)
+            reason, steps = known.record.problem, _steps_to_save(known.record.needed_limit_kib)
             where = f"resource.{name}"
             found.append(
                 error("checkpoint_not_saved", where=where, path=point.path, resource=name, reason=reason, steps=steps)
@@ -190,7 +193,7 @@ def _shared_path_warnings(view: ClusterView, spec: ResourceSpec, path: str) -> t
     If both resources run on one node, they overwrite each other's files (K-6).
     """
     return tuple(
-        warning("checkpoint_shared", where="path", resource=known.record.name, path=point.path)
+        warning("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
         for known in view.resources.values()
         for point in known.record.checkpoints
         if known.record.id != spec.id and _overlap(point.path, path)

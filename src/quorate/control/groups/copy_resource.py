@@ -25,6 +25,7 @@ from quorate.model.common_properties import RESOURCE_PROPERTIES
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import format_dependency, providers
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.resource_type import read_properties
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 
@@ -49,16 +50,24 @@ def copy_resource(
         spec.id: change_context.id
     }
     combined = CombinedChange(view)
-    done, warnings = ChangeResult(id=change_context.id, name=request.name), list[Problem]()
+    taken = {request.name.casefold(), *(one.name.casefold() for one in view.resources_of.get(target, {}).values())}
+    warnings = list[Problem]()
     for one in (*copied_providers, spec):
-        new_name = request.name if one is spec else request.names.get(one.name, f"{request.name}-{one.name}")
+        usual = f"{request.name}-{one.name}" if one.name.casefold() in taken else one.name
+        new_name = request.name if one is spec else request.names.get(one.name, usual)
         given = _canonical(change_context.types, spec, request.properties) if one is spec else {}
         resource_context = replace(change_context, id=made[one.id])
         try:
             change = create_resource(
                 combined.view,
                 _new_resource(
-                    view, one, new_name, target, {**decrypt_for_copy(one, change_context), **given}, made, spec.group
+                    view,
+                    one,
+                    new_name,
+                    target,
+                    {**decrypt_for_copy(view, one, change_context), **given},
+                    made,
+                    spec.group,
                 ),
                 resource_context,
             )
@@ -77,14 +86,16 @@ def copy_resource(
     if problems:
         raise Refused(problems)
     _keep_offline(combined, view, target, list(made.values()))
-    change = combined.change(replace(done, warnings=tuple(dict.fromkeys(warnings))))
+    shown = combined.view.resource_name(combined.view.resources[change_context.id].record)
+    change = combined.change(ChangeResult(id=change_context.id, name=shown, warnings=tuple(dict.fromkeys(warnings))))
     with_it = f", with {', '.join(one.name for one in copied_providers)}" if copied_providers else ""
-    return audited(change, change_context, "copy", "resource", f"of {spec.name}{with_it}")
+    return audited(change, change_context, "copy", "resource", f"of {combined.view.resource_name(spec)}{with_it}")
 
 
 def _canonical(types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the properties under the names that Quorate uses, so that they replace those of the original."""
     manifest = types.find(spec.type)
+    given = read_properties(manifest, given) if manifest is not None else given
     found = {name: manifest.find(name) if manifest is not None else None for name in given}
     return {known.name if (known := found[name]) is not None else name: value for name, value in given.items()}
 

@@ -6,7 +6,10 @@ A resource can depend only on resources of its own group. Dependencies and start
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from quorate.control.execution.group_state import resource_fact
+from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_name
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Problem, error, limited_problems
@@ -24,19 +27,21 @@ def read_dependency(
     written, faults = parse_dependency(text)
     problems += faults
     members = view.resources_of.get(group, {})
-    by_name = {member.name.casefold(): member.id for member in members.values()}
-    by_name |= {member.id: member.id for member in members.values()} | {resource_name.casefold(): resource}
+    by_name = _ids_by_name(view, members.values()) | {resource_name.casefold(): resource}
 
     def describe(entry: str) -> Problem:
-        by_id = view.resources.get(entry)
-        elsewhere = by_id.record if by_id else view.find(view.resources, entry)
+        elsewhere = find_resource(view, entry, [])
         if elsewhere is not None:
-            return error("dependency_in_other_group", where="depends_on", resource=elsewhere.name)
+            return error("dependency_in_other_group", where="depends_on", resource=view.resource_name(elsewhere))
         names = [member.name for member in members.values() if member.id != resource]
         return unknown_name("resource", entry, names, "depends_on")
 
     problems += limited_problems([entry for entry in providers(written) if entry.casefold() not in by_name], describe)
     return tuple(tuple(by_name[e.casefold()] for e in part if e.casefold() in by_name) for part in written)
+
+
+def _ids_by_name(view: ClusterView, members: Iterable[ResourceSpec]) -> dict[str, str]:
+    return {name.casefold(): one.id for one in members for name in (one.name, view.full_name(one), one.id)}
 
 
 def read_start_order(
@@ -47,7 +52,7 @@ def read_start_order(
     Adds a problem for every name that is unknown, from another group, or the name of the resource itself.
     """
     members = [member for member in view.resources_of.get(group, {}).values() if member.id != resource]
-    by_name = {member.name.casefold(): member.id for member in members} | {member.id: member.id for member in members}
+    by_name = _ids_by_name(view, members)
     known = [member.name for member in members]
     problems += limited_problems(
         [entry for entry in names if entry.casefold() not in by_name],
@@ -88,4 +93,4 @@ def online_dependency_problems(view: ClusterView, spec: ResourceSpec, expression
     if not missing:
         return []
     words = format_dependency(tuple(missing), lambda entry: members[entry].name if entry in members else entry)
-    return [error("new_dependency_offline", where="depends_on", resource=spec.name, dependency=words)]
+    return [error("new_dependency_offline", where="depends_on", resource=view.resource_name(spec), dependency=words)]

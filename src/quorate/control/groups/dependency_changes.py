@@ -33,7 +33,9 @@ def add_dependency(
     """Let a resource depend on one more resource, besides the resources that it depends on already."""
     spec, other = _both(view, name, request.on)
     if other.id in providers(spec.depends_on):
-        raise Refused([error("dependency_already_exists", where="on", resource=spec.name, on=other.name)])
+        raise Refused(
+            [error("dependency_already_exists", where="on", resource=view.resource_name(spec), on=other.name)]
+        )
     wanted = format_dependency((*spec.depends_on, (other.id,)))
     return change_resource(view, spec.id, ResourceChange(depends_on=wanted), change_context)
 
@@ -44,7 +46,7 @@ def remove_dependency(
     """Remove the dependency of a resource on another resource, wherever the other resource occurs in the expression."""
     spec, other = _both(view, name, request.on)
     if other.id not in providers(spec.depends_on):
-        raise Refused([error("dependency_not_found", where="on", resource=spec.name, on=other.name)])
+        raise Refused([error("dependency_not_found", where="on", resource=view.resource_name(spec), on=other.name)])
     parts = (tuple(entry for entry in part if entry != other.id) for part in spec.depends_on)
     left: Expression = tuple(part for part in parts if part)
     return change_resource(view, spec.id, ResourceChange(depends_on=format_dependency(left)), change_context)
@@ -59,8 +61,10 @@ def can_depend(view: ClusterView, name: str, on: str, change_context: ChangeCont
     try:
         add_dependency(view, spec.id, DependencyRequest(on=other.id), change_context)
     except Refused as refused:
-        return DependencyAnswer(resource=spec.name, on=other.name, possible=False, problems=refused.problems)
-    return DependencyAnswer(resource=spec.name, on=other.name, possible=True)
+        return DependencyAnswer(
+            resource=view.resource_name(spec), on=other.name, possible=False, problems=refused.problems
+        )
+    return DependencyAnswer(resource=view.resource_name(spec), on=other.name, possible=True)
 
 
 def show_dependencies(context: ReadContext, name: str) -> DependencyView:
@@ -99,7 +103,8 @@ def show_impact(context: ReadContext, name: str) -> ImpactView:
 
 def _both(view: ClusterView, name: str, on: str) -> tuple[ResourceSpec, ResourceSpec]:
     problems: list[Problem] = []
-    spec, other = find_resource(view, name, problems), find_resource(view, on, problems, "on")
+    spec = find_resource(view, name, problems)
+    other = (view.member(spec.group, on) if spec is not None else None) or find_resource(view, on, problems, "on")
     if spec is None or other is None:
         raise Refused(problems)
     return spec, other

@@ -150,7 +150,7 @@ def delete_group(
     deleted_keys = [keys.SPEC_GROUP + spec.id, keys.name("group", spec.name), keys.INTENT_GROUP + spec.id]
     deleted_keys.append(keys.GROUP_DATA + spec.id)
     for resource in members.values():
-        deleted_keys += [keys.SPEC_RESOURCE + resource.id, keys.name("resource", resource.name)]
+        deleted_keys.append(keys.SPEC_RESOURCE + resource.id)
     guards = [guard_group(view, spec.id), guard_intent(view, spec.id)]
     guards += deletion_guards(view, members.values())
     known = view.assignments.get(spec.id)

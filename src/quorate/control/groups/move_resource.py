@@ -10,6 +10,7 @@ from __future__ import annotations
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.group_state import assignment_of, is_acknowledged, resource_fact
 from quorate.control.execution.lookup import find_group, find_resource, guard_group, guard_intent
+from quorate.control.execution.names import name_taken
 from quorate.control.groups.requirements import instance_problems
 from quorate.control.groups.resource_maintenance import without_maintenance
 from quorate.core.cluster_view import ClusterView
@@ -51,12 +52,14 @@ def move_to_group(
     if spec is None or target is None:
         raise Refused(problems)
     if spec.group == target.id:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     source = view.groups[spec.group].record
     moving = connected(spec, view.resources_of.get(source.id, {}))
     problems += _owner_problems(view, source, target)
     for member in moving:
         problems += _not_offline_problems(view, member)
+        if holder := view.member(target.id, member.name):
+            problems.append(name_taken("resource", view.full_name(holder), "group"))
         manifest = change_context.types.find(member.type)
         problems += instance_problems(view, target.id, manifest, without=member.id) if manifest is not None else []
     if problems:
@@ -84,9 +87,8 @@ def move_to_group(
     for group in (source, target):
         guards += [guard_group(view, group.id), guard_intent(view, group.id), *_owner_guards(view, group.id)]
     names = ", ".join(member.name for member in moving)
-    change = Change(
-        tuple({one.key: one for one in guards}.values()), tuple(writes), ChangeResult(id=spec.id, name=spec.name)
-    )
+    done = ChangeResult(id=spec.id, name=view.resource_name(replace(spec, group=target.id)))
+    change = Change(tuple({one.key: one for one in guards}.values()), tuple(writes), done)
     return audited(change, change_context, "move-to-group", "resource", f"from {source.name} to {target.name}: {names}")
 
 
@@ -133,8 +135,8 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
     return [
         error(
             "moving_resource_not_offline",
-            where=f"resource.{member.name}",
-            resource=member.name,
+            where=f"resource.{view.resource_name(member)}",
+            resource=view.resource_name(member),
             state=readable(shown_state(state)),
             desired_state=wanted,
         )

@@ -24,16 +24,20 @@ from quorate.model.resources.workload import ResourceSpec
 
 def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
     """Return why the resource cannot come online: bad or missing properties, or a missing required dependency."""
-    manifest, where = types.find(resource.type), f"resource.{resource.name}"
+    manifest, where = types.find(resource.type), f"resource.{view.resource_name(resource)}"
     if manifest is None and has_type_somewhere(view, resource.type):
         return []  # the owner checks the resource when it starts it
     if manifest is None:
-        return [error("type_not_installed", where=f"{where}.type", resource=resource.name, type=resource.type)]
+        return [
+            error(
+                "type_not_installed", where=f"{where}.type", resource=view.resource_name(resource), type=resource.type
+            )
+        ]
     found = list(check_properties(manifest, resource.properties, where, resource.secrets))
     found += clear_secret_problems(manifest, resource)
     for name, secret in resource.secrets.items():
         if secret.missing:
-            about, command = describe_secret(resource, name), how_to_set(resource, name)
+            about, command = describe_secret(resource, name), how_to_set(view, resource, name)
             found.append(error("secret_missing", where=f"{where}.{name}", secret=about, command=command))
     for required in manifest.required_dependencies:
         if not any(_meets(view, provider, required, types) for provider in providers(resource.depends_on)):
@@ -41,7 +45,7 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
                 error(
                     "required_dependency_missing",
                     where=f"{where}.depends_on",
-                    resource=resource.name,
+                    resource=view.resource_name(resource),
                     needed=_words(required),
                 )
             )
@@ -96,7 +100,7 @@ def instance_problems(view: ClusterView, group: str, manifest: Manifest, *, with
         return [error("second_replicated_resource", where="type", resource=other.name)]
     else:
         return []
-    return [error("single_instance", where="type", scope=scope, type=manifest.display_name, resource=first.name)]
+    return [error("single_instance", where="type", scope=scope, type=manifest.name, resource=view.resource_name(first))]
 
 
 def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
@@ -109,8 +113,8 @@ def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> l
     return [
         error(
             "host_node_not_available",
-            where=f"resource.{resource.name}",
-            resource=resource.name,
+            where=f"resource.{view.resource_name(resource)}",
+            resource=view.resource_name(resource),
             nodes=", ".join(down),
         )
         for resource in resources
@@ -137,9 +141,9 @@ def locked_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> lis
     return [
         error(
             "resource_locked",
-            where=f"resource.{resource.name}",
+            where=f"resource.{view.resource_name(resource)}",
             override="--ignore-locked",
-            resource=resource.name,
+            resource=view.resource_name(resource),
             reason=reason,
         )
         for resource in resources

@@ -8,7 +8,7 @@ from __future__ import annotations
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, resource_fact
 from quorate.control.execution.lookup import find_resource, guard_group, guard_intent, require
-from quorate.control.execution.names import name_keys, name_problems, name_taken
+from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
@@ -47,7 +47,7 @@ def resource_online(
     intent = view.intent(spec.group)
     online = all(resource_fact(view, resource).state == "online" for resource in needed.values())
     if online and all(should_be_online(resource, intent) for resource in needed.values()):
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     # P-3: the group's desired state becomes online, and the resource no longer has a desired state of its own.
     # Other resources that should be offline stay offline.
     own = {r.id: False for r in members.values() if r.id not in needed and not should_be_online(r, intent)}
@@ -71,7 +71,7 @@ def resource_offline(
     spec = require(find_resource, view, name)
     intent = view.intent(spec.group)
     if not should_be_online(spec, intent):
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     problems = (
         [] if ignore_locked else locked_problems(view, with_dependents(spec, view.resources_of.get(spec.group, {})))
     )
@@ -108,7 +108,13 @@ def delete_resource(
         now = readable(shown_state(state))
         wanted = "online" if should_be_online(spec, view.intent(spec.group)) else "offline"
         problems.append(
-            error("resource_not_offline", where="resource", resource=spec.name, state=now, desired_state=wanted)
+            error(
+                "resource_not_offline",
+                where="resource",
+                resource=view.resource_name(spec),
+                state=now,
+                desired_state=wanted,
+            )
         )
     problems += deletion_problems(view, (spec,))
     members = view.resources_of.get(spec.group, {})
@@ -118,7 +124,11 @@ def delete_resource(
         names = ", ".join(sorted(resource.name for resource in dependents))
         problems.append(
             error(
-                "dependent_resource_exists", where="resource", override="--force", resource=spec.name, dependents=names
+                "dependent_resource_exists",
+                where="resource",
+                override="--force",
+                resource=view.resource_name(spec),
+                dependents=names,
             )
         )
     if problems:
@@ -129,7 +139,6 @@ def delete_resource(
     guards += deletion_guards(view, (spec,))
     writes: list[Write] = [
         delete(keys.SPEC_RESOURCE + spec.id),
-        delete(keys.name("resource", spec.name)),
         put(keys.SPEC_GROUP + group.id, group),
         *resource_data_deletions(view, spec),
     ]
@@ -143,7 +152,7 @@ def delete_resource(
         fail = {resource: request for resource, request in intent.fail.items() if resource != spec.id}
         left = replace(intent, own_states=own, fail=fail, resource_maintenance=without_maintenance(intent, spec.id))
         writes.append(put(keys.INTENT_GROUP + spec.group, left))
-    change = Change(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=spec.name))
+    change = Change(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
     return audited(change, change_context, "delete", "resource")
 
 
@@ -177,13 +186,12 @@ def rename_resource(
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
     problems += name_problems(request.name, "name")
-    holder = view.find(view.resources, request.name)
+    holder = view.member(spec.group, request.name) if spec is not None else None
     if spec is not None and holder is not None and holder.id != spec.id:
-        problems.append(name_taken("resource", request.name, "name"))
+        problems.append(name_taken("resource", view.full_name(holder), "name"))
     if spec is None or problems:
         raise Refused(problems)
     if request.name == spec.name:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    guards, writes = name_keys("resource", spec.id, spec.name, request.name)
-    change = change_resource_spec(view, replace(spec, name=request.name), guards=guards, writes=writes)
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
+    change = change_resource_spec(view, replace(spec, name=request.name))
     return audited(change, change_context, "rename", "resource", f"it was {spec.name}")

@@ -34,7 +34,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE, RESOURCE_PROPERTIES, find_common, read_common, record_problems
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
-from quorate.model.records import Put, guard
+from quorate.model.records import guard
 from quorate.model.resources.dependency import Expression
 from quorate.model.resources.properties import PropertyForm, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import (
@@ -43,6 +43,7 @@ from quorate.model.resources.resource_type import (
     Manifest,
     ResourceClass,
     check_properties,
+    read_properties,
     secret_values,
 )
 from quorate.model.resources.units import unit_of
@@ -73,7 +74,7 @@ def objections_of_type(
     if manifest is None:
         return []
     manifest = manifest.with_secrets((*secrets, *(present.secrets if present is not None else ())))
-    values = _merged(manifest, present.properties if present is not None else {}, given)
+    values = _merged(manifest, present.properties if present is not None else {}, read_properties(manifest, given))
     secrets_left = present is not None and not present.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
         return []  # the type must not see wrong values, and cannot judge values without their secrets
@@ -90,7 +91,7 @@ def objections_of_type(
     if unit := unit_of(manifest.name):
         return [error("unit_refused", where="type", unit=unit, reason=found.reason)]
     if not manifest.name.startswith("ocf"):  # only an agent can be wrong about the properties
-        return [error("type_values_wrong", where=place, type=manifest.display_name, reason=found.reason)]
+        return [error("type_values_wrong", where=place, type=manifest.name, reason=found.reason)]
     override = "--ignore-agent"
     return [error("type_refuses_values", where=place, override=override, type=manifest.name, reason=found.reason)]
 
@@ -108,14 +109,15 @@ def create_resource(
     `later_secrets` has the names of secret properties whose values are set later, although the type may require them.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *objections]
-    if view.find(view.resources, request.name) is not None:
-        problems.append(name_taken("resource", request.name, "name"))
     group = find_group(view, request.group, problems)
+    if group is not None and (holder := view.member(group.id, request.name)):
+        problems.append(name_taken("resource", view.full_name(holder), "name"))
     manifest = of_type = types.find(request.type)
     if manifest is None:
         problems.append(type_problem(types, request.type, "type"))
     else:
         manifest = manifest.with_secrets(request.secrets)
+        request = replace(request, properties=read_properties(manifest, request.properties))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
         problems += check_properties(manifest, request.properties, sealed=later_secrets)
@@ -152,15 +154,13 @@ def create_resource(
     if in_use := _node_address_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_warnings(view, manifest, spec)
-    name_key = keys.name("resource", spec.name)
     change = Change(
-        guards=(guard_group(view, group.id), guard(keys.SPEC_RESOURCE + spec.id, None), guard(name_key, None)),
+        guards=(guard_group(view, group.id), guard(keys.SPEC_RESOURCE + spec.id, None)),
         writes=(
             put(keys.SPEC_RESOURCE + spec.id, spec),
-            Put(name_key, spec.id.encode()),
             put(keys.SPEC_GROUP + group.id, group),
         ),
-        answer=ChangeResult(id=spec.id, name=spec.name, warnings=tuple(problems)),
+        answer=ChangeResult(id=spec.id, name=view.resource_name(spec), warnings=tuple(problems)),
     )
     if registered := view.registered_types.get(spec.type):  # so nobody removes or replaces the type at the same moment
         key = keys.SPEC_TYPE + spec.type
@@ -193,6 +193,7 @@ def change_resource(
         problems.append(type_problem(types, spec.type, "type"))
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
+        request = replace(request, properties=read_properties(manifest, request.properties))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
         # A secret can be removed also if a newer version of the type does not have this property any more.
@@ -230,14 +231,14 @@ def change_resource(
     )
     changed = with_secrets(changed, secrets, change_context)
     if changed == spec:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     if manifest is not None:
         in_use = _node_address_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
         if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
         problems += _shared_value_warnings(view, manifest, changed)
     if manifest is not None and resource_fact(view, spec).state == "online":
-        problems += _delayed_change_warnings(manifest, spec, changed)
+        problems += _delayed_change_warnings(view, manifest, spec, changed)
     problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
     return audited(change, change_context, "set", "resource")
@@ -265,7 +266,13 @@ def _shared_value_warnings(view: ClusterView, manifest: Manifest, spec: Resource
         return []  # the same disk is refused
     exclusive = {one.name for one in manifest.properties if one.exclusive}
     return [
-        warning("value_in_use", where=f"properties.{name}", resource=other.record.name, property=name, value=value)
+        warning(
+            "value_in_use",
+            where=f"properties.{name}",
+            resource=view.resource_name(other.record),
+            property=name,
+            value=value,
+        )
         for name, value in spec.properties.items()
         if name in exclusive
         for other in view.resources.values()
@@ -367,7 +374,7 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
 
 def _action_problems(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
     """Return a problem for each chosen action that the resource type does not allow."""
-    problems, kind = list[Problem](), manifest.display_name
+    problems, kind = list[Problem](), manifest.name
     if values.get("already_running_action") == "adopt" and not manifest.can_adopt:
         problems.append(error("cannot_adopt", where="common.already_running_action", type=kind))
     if values.get("embedded_failure_action") == "recover" and not manifest.restarts_after_embedded_failure:
@@ -379,13 +386,13 @@ def _loss_problems(manifest: Manifest, acceptable_loss: PropertyValue) -> list[P
     """Return a problem if the resource type can lose acknowledged changes, but the resource must not."""
     if manifest.keeps_acknowledged_changes or acceptable_loss == "any":
         return []
-    return [error("loss_not_allowed", where="common.acceptable_loss", type=manifest.display_name)]
+    return [error("loss_not_allowed", where="common.acceptable_loss", type=manifest.name)]
 
 
 def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
     """Return a warning for each property of replicas that is set, although the resource type has no replicas."""
     return [
-        warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.display_name)
+        warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.name)
         for name, default in _REPLICA_DEFAULTS.items()
         if not manifest.is_replicated and values.get(name, default) != default
     ]
@@ -398,10 +405,16 @@ def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple
     if resource_fact(view, spec).state in STOPPED_STATES:
         return []
     node, group = node_name(view, assignment.owner), view.groups[spec.group].record.name
-    return [error("possible_owner_in_use", where="possible_owners", resource=spec.name, node=node, group=group)]
+    return [
+        error(
+            "possible_owner_in_use", where="possible_owners", resource=view.resource_name(spec), node=node, group=group
+        )
+    ]
 
 
-def _delayed_change_warnings(manifest: Manifest, before: ResourceSpec, after: ResourceSpec) -> list[Problem]:
+def _delayed_change_warnings(
+    view: ClusterView, manifest: Manifest, before: ResourceSpec, after: ResourceSpec
+) -> list[Problem]:
     """Return a warning if changed properties take effect only when the resource next comes online (5024 in WSFC)."""
     waiting = [
         definition.name
@@ -413,4 +426,6 @@ def _delayed_change_warnings(manifest: Manifest, before: ResourceSpec, after: Re
     if not waiting:
         return []
     names = ", ".join(waiting)
-    return [warning("takes_effect_at_next_online", where="properties", resource=after.name, properties=names)]
+    return [
+        warning("takes_effect_at_next_online", where="properties", resource=view.resource_name(after), properties=names)
+    ]

@@ -50,7 +50,7 @@ def set_resource_maintenance(
             number=assignment.number,
         )
     elif maintenance_records.pop(spec.id, None) is None:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     wanted = replace(intent, resource_maintenance=maintenance_records)
     return change_group_intent(view, spec, wanted, change_context, verb_of(request))
 
@@ -64,7 +64,7 @@ def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> li
     manifest = types.find(spec.type)
     if manifest is not None and not manifest.can_be_maintained:
         group = view.groups[spec.group].record.name
-        found.append(error("maintenance_not_supported", where="resource", type=manifest.display_name, group=group))
+        found.append(error("maintenance_not_supported", where="resource", type=manifest.name, group=group))
     return found
 
 
@@ -72,10 +72,17 @@ def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset
     """Return a problem if the resource is not in one of these states, or if its group is leaving the node."""
     assignment, state = assignment_of(view, spec.group), resource_fact(view, spec).state
     if assignment is not None and assignment.is_moving:
-        return [error("resource_leaves_node", where="resource", resource=spec.name)]
+        return [error("resource_leaves_node", where="resource", resource=view.resource_name(spec))]
     if assignment is not None and state in states:
         return []
-    return [error("resource_not_online", where="resource", resource=spec.name, state=readable(shown_state(state)))]
+    return [
+        error(
+            "resource_not_online",
+            where="resource",
+            resource=view.resource_name(spec),
+            state=readable(shown_state(state)),
+        )
+    ]
 
 
 def maintenance_words(maintenance: Maintenance) -> str:

@@ -24,7 +24,7 @@ def secret_problems(
     """
     secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
     clear = dict.fromkeys(found.name for found in map(manifest.find, given_as_secret) if found and not found.secret)
-    kind = manifest.display_name
+    kind = manifest.name
     problems = [
         error("property_not_secret", where=f"properties.{name}", property=name, type=kind, secrets=secrets)
         for name in clear

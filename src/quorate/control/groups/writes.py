@@ -17,7 +17,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.records import Guard, Write, guard
+from quorate.model.records import Guard, guard
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400
@@ -31,20 +31,19 @@ def change_resource_spec(
     view: ClusterView,
     changed: ResourceSpec,
     *,
-    guards: tuple[Guard, ...] = (),
     writes: tuple[Write, ...] = (),
     warnings: tuple[Problem, ...] = (),
 ) -> Change[ChangeResult]:
-    """Return the change that writes the new specification of a resource, and the additional guards and writes.
+    """Return the change that writes the new specification of a resource, and the additional writes.
 
     The specification of the group is written again, so that no other command can change the group's resources meanwhile
     (`lookup.guard_group`).
     """
     group, key = view.groups[changed.group].record, keys.SPEC_RESOURCE + changed.id
     return Change(
-        guards=(guard_group(view, group.id), guard(key, view.resources[changed.id]), *guards),
+        guards=(guard_group(view, group.id), guard(key, view.resources[changed.id])),
         writes=(put(key, changed), put(keys.SPEC_GROUP + group.id, group), *writes),
-        answer=ChangeResult(id=changed.id, name=changed.name, warnings=warnings),
+        answer=ChangeResult(id=changed.id, name=view.resource_name(changed), warnings=warnings),
     )
 
 
@@ -64,11 +63,12 @@ def change_group_intent(
     With `left`, the group should leave this node.
     """
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
+    name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
     change = Change(
         guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
         writes=(put(keys.INTENT_GROUP + group, intent),),
-        answer=ChangeResult(id=about.id, name=about.name, operation=operation, left=left),
+        answer=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
     return audited(change, change_context, verb, kind, detail)
 

@@ -16,7 +16,7 @@ from typing import Final
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.list_part import ListPart
-from quorate.control.execution.lookup import whole_number
+from quorate.control.execution.lookup import find_resource, whole_number
 from quorate.control.execution.specifications import class_of, object_change, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import drill_sentence
@@ -171,11 +171,11 @@ async def show_difference(context: Context, since: str, until: str, about: str) 
     if last < first:
         first, last = last, first
     before, after = history.at(first), history.at(last)
-    folded = about.casefold()
+    names = _names_of(context.view, about)
     found = []
     for key in sorted({*before, *after}):
         one = object_change(context.view, key, before.get(key), after.get(key))
-        if one is not None and (not about or folded in {one.name.casefold(), key.rpartition("/")[2].casefold()}):
+        if one is not None and (not about or _is_named(names, one.name, key.rpartition("/")[2])):
             found.append(one)
     gaps = tuple(
         f"revision {change.revision}: the change was too large to keep its values (objects: {change.left_out})"
@@ -200,6 +200,16 @@ def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
     return revision
 
 
+def _names_of(view: ClusterView, about: str) -> set[str]:
+    """Return how the history can name an object, in lower case. It has the group of a resource only if necessary."""
+    spec = find_resource(view, about, []) if "/" in about else None
+    return {name.casefold() for name in ((about, spec.id, view.resource_name(spec)) if spec else (about,))}
+
+
+def _is_named(names: set[str], *recorded: str) -> bool:
+    return any(not names.isdisjoint((one, one.rpartition("/")[2])) for one in map(str.casefold, recorded))
+
+
 def _forgotten(revision: int, floor: int) -> Problem:
     return error("history_forgotten", where="change", revision=revision, floor=floor)
 
@@ -216,7 +226,7 @@ async def list_history(context: Context, part: ListPart, about: str) -> PastChan
     wanted = part.limit or LIMIT_DEFAULT
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_LIMIT_S)
     before = _revision_of(snapshot, part.after) if part.after else None
-    found, damaged, total, folded = list[PastChange](), list[str](), 0, about.casefold()
+    found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(context.view, about)
     for item in sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=True):
         is_known = before is not None and item.mod_revision >= before
         if not about and (is_known or len(found) >= wanted):
@@ -227,7 +237,7 @@ async def list_history(context: Context, part: ListPart, about: str) -> PastChan
         except Damaged:
             damaged.append(item.key)
             continue
-        if about and folded not in map(str.casefold, (record.object_name, record.object_id, *record.objects)):
+        if about and not _is_named(names, record.object_name, record.object_id, *record.objects):
             continue
         total += 1
         if not is_known and len(found) < wanted:

@@ -167,7 +167,7 @@ def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
             )
             if record.secrets:
                 key = keys.SPEC_RESOURCE + record.id
-                yield lambda view, _: add_missing_secret_names(view.resources.get(record.id), key, record.secrets)
+                yield lambda view, _: add_missing_secret_names(view, view.resources.get(record.id), key, record.secrets)
             yield from _checkpoints(record.id, (), record.checkpoints)
         case FenceDevice():
             yield _step(_device, record)

@@ -135,8 +135,7 @@ def _shown(view: ClusterView, one: ObjectPropertiesRequest, change_context: Chan
 
 
 def _manifest(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalogue) -> Manifest | None:
-    known = view.resources.get(one.name)
-    spec = known.record if known else view.find(view.resources, one.name)
+    spec = find_resource(view, one.name, [])
     manifest = types.find(spec.type) if spec is not None else None
     return manifest.with_secrets(spec.secrets) if spec is not None and manifest is not None else None
 

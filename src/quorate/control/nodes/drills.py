@@ -111,7 +111,7 @@ def list_drills(context: ReadContext) -> DrillList:
 
 def _view(view: ClusterView, drill: Drill) -> DrillView:
     known = view.resources.get(drill.resource)
-    name = known.record.name if known is not None else drill.resource
+    name = view.resource_name(known.record) if known is not None else drill.resource
     return DrillView(
         id=drill.id,
         kind=drill.kind,

@@ -76,8 +76,8 @@ def leftover_problems(view: ClusterView) -> list[Problem]:
     return [
         warning(
             "resource_found_elsewhere",
-            where=f"resource.{spec.name}",
-            resource=spec.name,
+            where=f"resource.{view.resource_name(spec)}",
+            resource=view.resource_name(spec),
             node=node_name(view, node),
             found=words,
         )
@@ -105,8 +105,8 @@ def stop_problems(view: ClusterView) -> list[Problem]:
     return [
         error(
             "resource_does_not_stop",
-            where=f"resource.{known.record.name}",
-            resource=known.record.name,
+            where=f"resource.{view.resource_name(known.record)}",
+            resource=view.resource_name(known.record),
             group=view.groups[known.record.group].record.name,
             detail=fact.detail,
         )

@@ -22,7 +22,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.node_check import PATH_SAFE, NodeAnswer, NodeCheck, NodeQuestion
 from quorate.model.resources.properties import PropertyForm
-from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties
+from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties, read_properties
 from quorate.model.shown_text import listed
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest, CheckView
 
@@ -42,7 +42,7 @@ def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuesti
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners") or tuple(view.nodes)
     if manifest is None or problems:
         raise Refused(problems)
-    properties = complete_properties(manifest, request.properties)
+    properties = complete_properties(manifest, read_properties(manifest, request.properties))
     up = view.authority.up()
     asked = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
     return NodeQuestion(type=manifest.name, name=request.name, properties=properties), asked

@@ -95,12 +95,12 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
         resource = known.record
         fact = shown_fact(view, resource)
-        found += check_warnings(resource, fact) + _restart_warnings(view, resource, fact, wall_s)
+        found += check_warnings(view, resource, fact) + _restart_warnings(view, resource, fact, wall_s)
         if not (fact.exhausted or fact.flags.embedded):
             continue  # nothing to report; probation alone is no problem
-        flags, name, detail = resource_flags(view, resource), resource.name, fact.detail or "no details"
+        flags, name, detail = resource_flags(view, resource), view.resource_name(resource), fact.detail or "no details"
         where = f"resource.{name}"
-        if any(f"resource {name}: {detail.removesuffix('.')}" in one.what for one in outages):
+        if any(f"resource {resource.name}: {detail.removesuffix('.')}" in one.what for one in outages):
             detail = f"see the error of group {view.groups[resource.group].record.name}"
         if "failed_not_critical" in flags:
             found.append(warning("resource_failed_not_critical", where=where, resource=name, detail=detail))
@@ -121,8 +121,8 @@ def _restart_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceF
     return [
         warning(
             "resource_restarts",
-            where=f"resource.{resource.name}",
-            resource=resource.name,
+            where=f"resource.{view.resource_name(resource)}",
+            resource=view.resource_name(resource),
             times=counted(fact.restarts_made, "time"),
             node=node_name(view, assignment.owner),
             at=utc_text(fact.failed_at_s),

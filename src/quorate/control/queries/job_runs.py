@@ -27,14 +27,14 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
     view = context.view
     spec = require(find_resource, view, name)
     if spec.type != TYPE_NAME:
-        raise Refused([error("resource_without_runs", where="resource", resource=spec.name)])
+        raise Refused([error("resource_without_runs", where="resource", resource=view.resource_name(spec))])
     places = keys.STORED_VALUES + spec.id, keys.GROUP_DATA + spec.group
     snapshot = await read_store(context, places)
     own, of_group = (group_data_in(snapshot, place) for place in places)
     stored = find_value(own, of_group, key_of(spec.id), functional_level(view))
     known = decode(stored.value, JobRuns, places[0]).runs if stored is not None else ()
     shown = [_view(run, runs=run is known[-1] and _runs_now(view, spec, run)) for run in reversed(known)]
-    return JobRunList(as_of=as_of(context), resource=spec.name, runs=tuple(shown))
+    return JobRunList(as_of=as_of(context), resource=view.resource_name(spec), runs=tuple(shown))
 
 
 def _runs_now(view: ClusterView, spec: ResourceSpec, run: JobRun) -> bool:

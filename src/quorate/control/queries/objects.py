@@ -12,12 +12,15 @@ from typing import assert_never
 from quorate.control.execution.group_state import assignment_of, shown_fact, state_of, state_of_resource
 from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
-from quorate.control.execution.read_context import ReadContext, as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, utc_text
+from quorate.control.groups.group_sets import provider_name
+from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.queries.failures import (
     failure_counts,
     resource_flags,
     sum_of_failures,
 )
+from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import check_words
@@ -27,7 +30,8 @@ from quorate.core.fencing.required_proof import required_level
 from quorate.core.membership.quarantine import failures_of, is_needed, quarantine
 from quorate.core.membership.versions import software_of
 from quorate.core.reasons import cause_sentence, in_words, node_name
-from quorate.model.common_properties import GROUP_PROPERTIES, values_of
+from quorate.model.base import replace
+from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.workload import Reason, ResourceSpec, should_be_online, shown_state
@@ -42,6 +46,7 @@ from quorate.schema.objects import (
     ReplicaView,
     ResourceList,
     ResourceView,
+    SettingView,
 )
 
 
@@ -94,7 +99,7 @@ def _attestation(record: MemberRecord) -> str:
     )
 
 
-def view_node(context: ReadContext, node: int) -> NodeView:
+def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -> NodeView:
     """Return the state and the settings of one node."""
     view = context.view
     spec = view.nodes[node].record
@@ -133,6 +138,7 @@ def view_node(context: ReadContext, node: int) -> NodeView:
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},
         processes=dict(context.processes()) if node == context.node else {},
+        settings=view_settings(NODE_PROPERTIES, values_of(spec, NODE_PROPERTIES), with_defaults=with_defaults),
     )
 
 
@@ -199,7 +205,7 @@ def view_reasons(view: ClusterView, reasons: Iterable[Reason]) -> tuple[ReasonVi
     )
 
 
-def view_group(view: ClusterView, group: str) -> GroupView:
+def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) -> GroupView:
     """Return the state and the settings of one group, with its resources."""
     spec = view.groups[group].record
     assignment = assignment_of(view, group)
@@ -208,6 +214,7 @@ def view_group(view: ClusterView, group: str) -> GroupView:
     preferred = tuple(node_name(view, node) for node in spec.preferred_owners)
     reasons = view_reasons(view, assignment.reasons) if assignment else ()
     resources = tuple(view_resource(view, resource) for resource in members)
+    values = values_of(spec, GROUP_PROPERTIES)
     return GroupView(
         id=spec.id,
         name=spec.name,
@@ -228,10 +235,12 @@ def view_group(view: ClusterView, group: str) -> GroupView:
         resources=resources,
         replication=view_replicas(view, group),
         properties={
-            **values_of(spec, GROUP_PROPERTIES),
+            **values,
             "required_proof": required_level(view, group),
             "preferred_owners": list(preferred),
         },
+        depends_on=format_dependency(spec.depends_on, lambda entry: provider_name(view, entry)),
+        settings=view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
     )
 
 
@@ -259,24 +268,35 @@ def list_groups(context: ReadContext, part: ListPart = WHOLE_LIST) -> GroupList:
 def list_resources(context: ReadContext, part: ListPart = WHOLE_LIST) -> ResourceList:
     """Return all resources or a part of them, sorted by name."""
     view = context.view
-    chosen, total = choose_by_name({resource: known.record.name for resource, known in view.resources.items()}, part)
+    chosen, total = choose_by_name(
+        {resource: view.resource_name(known.record) for resource, known in view.resources.items()}, part
+    )
     found = tuple(view_resource(view, view.resources[resource].record) for resource in chosen)
     return ResourceList(as_of=as_of(context), resources=found, total=total)
 
 
-def show_node(context: ReadContext, name: str) -> NodeView:
+def show_node(context: ReadContext, name: str, *, with_defaults: bool = False) -> NodeView:
     """Return one node. Raises Refused if there is no such node."""
     spec = require(find_node, context.view, name)
-    return view_node(context, spec.node)
+    return view_node(context, spec.node, with_defaults=with_defaults)
 
 
-def show_group(context: ReadContext, name: str) -> GroupView:
+def show_group(context: ReadContext, name: str, *, with_defaults: bool = False) -> GroupView:
     """Return one group. Raises Refused if there is no such group."""
     spec = require(find_group, context.view, name)
-    return view_group(context.view, spec.id)
+    return view_group(context.view, spec.id, with_defaults=with_defaults)
 
 
-def show_resource(context: ReadContext, name: str) -> ResourceView:
+def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool = False) -> ResourceView:
     """Return one resource. Raises Refused if there is no such resource."""
     spec = require(find_resource, context.view, name)
-    return view_resource(context.view, spec)
+    manifest = context.types.find(spec.type)
+    of_type = manifest.properties if manifest is not None else ()
+    own = view_settings(
+        (one for one in of_type if one.name not in spec.secrets), spec.properties, with_defaults=with_defaults
+    )
+    known = {one.name for one in of_type}
+    own += tuple(SettingView(name=key, value=value) for key, value in spec.properties.items() if key not in known)
+    values, defaults = values_of(spec, RESOURCE_PROPERTIES), type_defaults(manifest) if manifest is not None else {}
+    common = view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
+    return replace(view_resource(context.view, spec), settings=own + common)

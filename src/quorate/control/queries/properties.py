@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.control.execution.context import Context
+from quorate.control.execution.lookup import find_resource, require
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import TypedReadContext, as_of
 from quorate.control.execution.wait import Outcome, node_drained
@@ -53,6 +54,8 @@ def list_properties(
     Refused if there is no object with this name. `numerous` is the result of `numerous_properties`.
     """
     kinds = (kind,) if kind else CLASSES
+    if name and kind == "resource":
+        name = context.view.resource_name(require(find_resource, context.view, name))
     found = [made for each in kinds for made in (numerous[each] if each in _NUMEROUS else _OBJECTS[each](context))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]
     if name and not chosen:

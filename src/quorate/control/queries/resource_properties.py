@@ -38,7 +38,7 @@ def resource_properties(context: TypedReadContext) -> list[ObjectProperties]:
             "required_proof": proof_for_resource(view, spec),
             **(_declared(manifest) if manifest is not None else {}),
         }
-        made.append(object_properties("resource", spec.name, spec, _of_type(spec, manifest), shown))
+        made.append(object_properties("resource", view.resource_name(spec), spec, _of_type(spec, manifest), shown))
     return made
 
 

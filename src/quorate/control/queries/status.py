@@ -188,7 +188,13 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
     """Return a warning for each replica that has a lasting problem."""
     specs = [view.resources[resource].record for resource in sorted(view.replicas.keys() & view.resources.keys())]
     return [
-        warning("replica_fails", where=f"resource.{spec.name}", resource=spec.name, node=node_name(view, node), why=why)
+        warning(
+            "replica_fails",
+            where=f"resource.{view.resource_name(spec)}",
+            resource=view.resource_name(spec),
+            node=node_name(view, node),
+            why=why,
+        )
         for spec in specs
         for node, why in failing_replicas(view, spec)
     ]

@@ -226,7 +226,7 @@ def _obstacles(
         state = fact.resources.get(resource.id) if fact is not None else None
         if state is not None and state.awaits_check:
             sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
-            otherwise = step_to_correct_check(resource, state)
+            otherwise = step_to_correct_check(view, resource, state)
             remedies.append(f"wait until resource {resource.name} has started; {otherwise}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
             continue
@@ -290,7 +290,10 @@ def _explain_failed_stops(
                 f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds",
             )
             if resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
-                steps += (f"or kill its processes: quorate resource set {resource.name!r} --stop-failure-action end",)
+                steps += (
+                    f"or kill its processes: quorate resource set {view.resource_name(resource)!r} "
+                    "--stop-failure-action end",
+                )
             sentences.append(sentence)
             remedies += steps
             resource_steps[sentence] = steps
@@ -308,7 +311,7 @@ def _explain_resource(
     """Return why a resource is not online, and what would help."""
     if not should_be_online(resource, view.intent(group.id)):
         return f"the desired state of resource {resource.name} is offline", (
-            f"quorate resource start {resource.name!r}",
+            f"quorate resource start {view.resource_name(resource)!r}",
         )
     sentence = _resource_words(view, resource.name, resource.id, group.id, state)
     if state is None:
@@ -318,7 +321,8 @@ def _explain_resource(
     if state.flags.found and state.state == "cannot_anywhere":
         steps = (
             f"stop the program that already runs there, then start the group: {start}",
-            f"or let Quorate end it: quorate resource set {resource.name!r} --already-running-action restart",
+            f"or let Quorate end it: quorate resource set {view.resource_name(resource)!r} "
+            "--already-running-action restart",
         )
     elif state.state == "cannot_here":
         elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""

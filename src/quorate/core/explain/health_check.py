@@ -32,15 +32,15 @@ def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
     return f"fails: {result.problem}" if result.has_passed else f"has not passed since the start: {result.problem}"
 
 
-def step_to_correct_check(spec: ResourceSpec, fact: ResourceFact) -> str:
+def step_to_correct_check(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> str:
     """Return what to do about a health check that has never passed."""
-    command, result = f"quorate resource set {shlex.quote(spec.name)}", check_result(spec, fact)
+    command, result = f"quorate resource set {shlex.quote(view.resource_name(spec))}", check_result(spec, fact)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
         return f"create the user on every node, or choose another one: {command} --health-check-user USER"
     return f"if the resource works, correct the check: {command} --health-check CHECK"
 
 
-def check_warnings(spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
+def check_warnings(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
     """Return a warning if the health check of an online resource has never passed, and its last try has failed."""
     result = check_result(spec, fact)
     if result is None or result.state == "passing" or fact.check_is_proven:
@@ -48,11 +48,11 @@ def check_warnings(spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
     return [
         warning(
             "health_check_never_passed",
-            where=f"resource.{spec.name}",
-            resource=spec.name,
+            where=f"resource.{view.resource_name(spec)}",
+            resource=view.resource_name(spec),
             check=spec.health_check,
             problem=result.problem,
-            steps=step_to_correct_check(spec, fact),
+            steps=step_to_correct_check(view, spec, fact),
         )
     ]
 
@@ -62,7 +62,7 @@ def stale_check_warnings(view: ClusterView, before: ResourceSpec, after: Resourc
     specs = (after if known.record.id == after.id else known.record for known in view.resources.values())
     old = {value for value in before.properties.values() if isinstance(value, str) and re.search(r"[./:]", value)}
     return [
-        warning("health_check_names_old_value", where="properties", resource=spec.name, value=value)
+        warning("health_check_names_old_value", where="properties", resource=view.resource_name(spec), value=value)
         for spec in specs
         for value in sorted(old)
         if value not in after.properties.values()

@@ -22,6 +22,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.messages.message import with_kind
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
+from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
 
 
@@ -115,7 +116,7 @@ def _steps_on_node(placement_state: PlacementState, group: GroupSpec, asked: Dem
         kind = "systemd unit" if remaining_obstacle.code == "unit_missing" else "resource type"
         return [*steps, f"install the {kind} {remaining_obstacle.subject} on {with_kind(name)}"]
     if remaining_obstacle.code == "no_replica":
-        more = f"quorate resource set {remaining_obstacle.subject!r} --standbys NUMBER"
+        more = f"quorate resource set {full_name(group.name, remaining_obstacle.subject)!r} --standbys NUMBER"
         return [*steps, f"let more nodes have a replica, also {with_kind(name)}: {more}"]
     lacking = missing_capacity(placement_state, group, node)
     too_small = any(

@@ -10,6 +10,7 @@ from quorate.core.failover.replica_answers import ReplicaAnswers, nodes_that_los
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.reasons import node_name, node_title
 from quorate.core.replication.choice import missing_answers
+from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
@@ -17,7 +18,7 @@ def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> lis
     """Return the steps for a new replicated resource that cannot begin, for the reason `why`."""
     if why.code == "data_exist":
         return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
-    owners = f"quorate resource set {why.subject!r} --possible-owner"
+    owners = f"quorate resource set {full_name(group.name, why.subject)!r} --possible-owner"
     afterwards = f"when the group is online, let the other nodes copy its data over their own: {owners} any"
     if why.code == "data_unknown":
         return ["start these nodes, or wait for them", f"or, if they have no data, begin without them: {owners} NODES"]
@@ -49,7 +50,8 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
         steps.append(
             "if no node has the data any more, restore a backup into the data folder of one node, and begin again: "
-            f"quorate group stop {group.name!r} --wait, then quorate resource delete {found.spec.name!r} (all files "
+            f"quorate group stop {group.name!r} --wait, "
+            f"then quorate resource delete {view.resource_name(found.spec)!r} (all files "
             "stay), then create the resource again"
         )
     return steps

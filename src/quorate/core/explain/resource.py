@@ -64,7 +64,7 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
     maintenance = maintained(view, resource.group, decision_time.wall_s).get(resource.id)
     if maintenance is not None:
         why.append(_in_maintenance(maintenance, decision_time))
-        remedies.append(f"when the work is done: quorate resource maintenance {resource.name!r} --off")
+        remedies.append(f"when the work is done: quorate resource maintenance {view.resource_name(resource)!r} --off")
     if versions := different_versions(view).get(resource.type):
         why.append(f"the nodes have different versions of its type {resource.type}: {versions}")
         remedies.append(f"install the same version of the resource type {resource.type} on every node")
@@ -103,7 +103,9 @@ def _why(
     if state is not None and (words := check_words(resource, state)):
         sentences.append(f"the health check {resource.health_check} {words}")
         remedies += (
-            [step_to_correct_check(resource, state)] if state.awaits_check or check_warnings(resource, state) else []
+            [step_to_correct_check(view, resource, state)]
+            if state.awaits_check or check_warnings(view, resource, state)
+            else []
         )
     if state is not None and state.state == "unable_to_stop":
         remedies.append(
@@ -116,7 +118,7 @@ def _why(
     if state is not None and state.flags.embedded:
         sentences.append(f"something inside the resource failed: {state.flags.embedded}")
     if not wanted:
-        remedies.append(f"quorate resource start {resource.name!r}")
+        remedies.append(f"quorate resource start {view.resource_name(resource)!r}")
     return sentences
 
 
@@ -169,7 +171,8 @@ def _waits(
         )
     if state is not None and state.exhausted:
         remedies.append(
-            f"correct the cause, then start it at once and reset its counts: quorate resource start {resource.name!r}"
+            "correct the cause, then start it at once and reset its counts: "
+            f"quorate resource start {view.resource_name(resource)!r}"
         )
     return sentences
 

@@ -79,7 +79,7 @@ def stuck_groups(view: ClusterView, node: int) -> tuple[str, ...]:
 def bound_resources(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the names of the resources that can run only on `node`."""
     return tuple(
-        sorted(k.record.name for k in view.resources.values() if set(k.record.possible_owners) == {node})
+        sorted(view.resource_name(k.record) for k in view.resources.values() if set(k.record.possible_owners) == {node})
     )  # fmt: skip
 
 

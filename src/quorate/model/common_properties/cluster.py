@@ -63,7 +63,7 @@ CLUSTER_PROPERTIES: Final = (
         "how long groups wait for their preferred nodes when the cluster forms", 0, 3600, "s"),
     settable("group_dependency_timeout_s", "GroupDependencyTimeout",
         "how long a group waits for the groups that it depends on; after that it starts without them",
-        0, NEVER_MS, "s"),
+        0, NEVER_MS, "s", named={NEVER_MS: "never"}),
     settable("priority_stagger_s", "", "how long groups wait for groups with a higher priority", 0, 3600, "s"),
     settable("start_limit", "", "groups that may start on one node at the same time; 0: no limit", 0, 10_000),
     settable("drain_limit", "", "groups that may leave one node at the same time; 0: no limit", 0, 10_000),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final, Literal, get_args, get_origin
 
 from quorate.model.base import LocalValue, Value, types_and_defaults
@@ -40,6 +41,7 @@ def property_of(
     form: PropertyForm = PropertyForm.ANY,
     path_use: PathUse | None = None,
     set_by_type: bool = False,
+    named: Mapping[int, str] | None = None,
 ) -> PropertyDefinition:
     """Return the definition of a property that people can set. Its type and default are those of the record's field.
 
@@ -59,6 +61,7 @@ def property_of(
         unit=unit,
         form=PropertyForm.QUANTITY if isinstance(field, dict) else form,
         path_use=path_use,
+        named_numbers=tuple((named or {}).items()),
     )
 
 

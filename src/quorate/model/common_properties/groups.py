@@ -23,9 +23,10 @@ GROUP_PROPERTIES: Final = (
     settable("managed_by", "", "mark of the configuration file that has the group; empty: no file",
         form=PropertyForm.WORD),
     settable("auto_failback_type", "AutoFailbackType",
-        "failback to a better preferred owner: 0 never, 1 automatically", 0, 1),
+        "failback to a better preferred owner", 0, 1, named={0: "never", 1: "automatic"}),
     settable("failover_threshold", "FailoverThreshold",
-        f"failovers allowed within failover_period_h; {NEVER_MS}: number of nodes minus 1", 0, NEVER_MS),
+        "failovers allowed within failover_period_h; automatic: number of nodes minus 1", 0, NEVER_MS,
+        named={NEVER_MS: "automatic"}),
     settable("failover_period_h", "FailoverPeriod", "period in which failovers are counted", 0, 1193, "h"),
     settable("priority", "Priority",
         "groups with a higher priority are placed and started first; 0: start only on request", 0, 4999),
@@ -57,9 +58,9 @@ GROUP_PROPERTIES: Final = (
     settable("group_start_delay_ms", "GroupStartDelay",
         "delay before the cluster starts the group by itself", 0, 1_800_000, "ms"),
     settable("failback_window_start", "FailbackWindowStart",
-        "first hour in which the group may fail back; -1: any hour", -1, 23, "h"),
+        "first hour in which the group may fail back", -1, 23, "h", named={-1: "any"}),
     settable("failback_window_end", "FailbackWindowEnd",
-        "hour at which the time for failback ends (may be on the next day); -1: any hour", -1, 23, "h"),
+        "hour at which the time for failback ends (may be on the next day)", -1, 23, "h", named={-1: "any"}),
     settable("failback_stable_s", "", "how long a node must be up before the group returns to it", 0, 604_800, "s"),
 )
 # fmt: on
@@ -97,7 +98,7 @@ GROUP_SET_PROPERTIES: Final = (
     settable_of_set("startup_setting", "StartupSetting",
         "when the set is ready: 1 after a delay, 2 to 4 when its groups are online", 1, 4),
     settable_of_set("startup_count", "StartupCount",
-        f"how many of its groups must be ready; 0: a majority; {NEVER_MS}: all", 0, NEVER_MS),
+        "how many of its groups must be ready", 0, NEVER_MS, named={0: "majority", NEVER_MS: "all"}),
     settable_of_set("startup_delay_s", "StartupDelay", "delay until the set is ready", 0, 86_400, "s"),
 )
 # fmt: on

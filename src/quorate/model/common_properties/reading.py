@@ -18,6 +18,7 @@ from quorate.model.resources.properties import (
     PropertyForm,
     PropertyValue,
     check_value,
+    read_value,
     too_many_given,
 )
 from quorate.model.resources.resource_type import NEVER_MS
@@ -54,9 +55,9 @@ def read_common(
 
 
 def _by_name(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
-    """Return the name of a choice that is given by its number in WSFC. Return any other value unchanged."""
+    """Return the name of a choice that is given by its number in WSFC. Read amounts such as `5s`."""
     numbers = {str(number): choice for number, choice in enumerate(definition.choices) if definition.reference_alias}
-    return numbers.get(str(value), value)
+    return numbers.get(str(value), read_value(definition, value))
 
 
 def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:

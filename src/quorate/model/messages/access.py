@@ -115,9 +115,15 @@ PROBLEMS: Final[Messages] = {
         cause="Names appear in commands, paths and addresses. Names of nodes and sites must also be valid host names.",
         remedy="give a name of 1 to {most} {allowed}; begin and end with a letter or digit",
     ),
+    "name_ambiguous": Message(
+        "several groups have a resource {name}",
+        cause="The name of a resource is unique only in its group.",
+        remedy="name the group, too: {candidates}",
+        status=409,
+    ),
     "name_in_use": Message(
         "there is already a {kind} {name}",
-        cause="Two objects of the same kind cannot have the same name.",
+        cause="Two objects of the same kind cannot have the same name, except resources in different groups.",
         remedy="choose another name; names that differ only in upper and lower case count as the same name",
         status=409,
     ),

@@ -112,9 +112,9 @@ PROBLEMS: Final[Messages] = {
         remedy="copy the file yourself to the node where the resource comes online first",
     ),
     "cluster_node_up": Message(
-        "other nodes are up: {nodes} (CLUSTER_NODE_UP, 5056)",
+        "other nodes are up: {nodes}",
         cause="These nodes use the restored data at once, and their users may not know about the restore.",
-        remedy="stop these nodes first (quorate node stop NODE), or restore while they are up",
+        remedy="restore while they are up, or stop them first: quorate node stop NODE",
         status=409,
     ),
     "copy_missing": Message(

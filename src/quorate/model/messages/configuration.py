@@ -60,12 +60,6 @@ PROBLEMS: Final[Messages] = {
         remedy="if this is the file with the mark {mark}, begin it with the line managed_by: {mark}. Otherwise delete "
         "the object from one of the files; to give it to this file, set its managed_by to an empty text first",
     ),
-    "resource_in_other_group": Message(
-        "group {group} already has a resource with the name {resource}, and this resource cannot move: {why}",
-        cause="Two resources of a cluster cannot have the same name. So the file asks to move the existing resource "
-        "into another group.",
-        remedy="if you want a new resource, give it another name in the file",
-    ),
     "resource_type_differs": Message(
         "resource {resource} has type {type}, and the type of a resource cannot be changed",
         cause="The file names another type for a resource that exists.",

@@ -78,9 +78,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "dependency_form": Message(
         "{expected} is expected at character {place} of the dependency, not {found}",
-        cause="A dependency consists of names in brackets, which are joined by `and`. Alternatives are joined by `or`, "
-        "in parentheses.",
-        remedy="write the dependency like this: [a] and ([b] or [c])",
+        cause="A dependency consists of names, which are joined by `and` or by commas. Alternatives are joined by "
+        "`or`, in parentheses. A name with spaces needs brackets: [web site].",
+        remedy="write the dependency like this: a and (b or c)",
     ),
     "dependency_in_other_group": Message(
         "resource {resource} is in another group",
@@ -146,10 +146,11 @@ PROBLEMS: Final[Messages] = {
         remedy="try again later",
     ),
     "nodes_not_checked": Message(
-        "it is not known if the resource can run on these nodes, because they did not answer in time: {nodes}",
+        "the check before the creation was skipped on these nodes, because it took too long: {nodes}",
         cause="Before a resource is created, the possible owners that are up are asked if they could run it. When "
-        "the first node has answered, the command waits only one more second for the others.",
-        remedy="see if these nodes work: quorate node list",
+        "the first node has answered, the command waits only one more second for the others. A busy node "
+        "can need longer, although it is healthy.",
+        remedy="nothing to do now; if a node lacks something, the resource says so when it starts there",
     ),
     "not_copied": Message(
         "resource {resource} is not copied, so it cannot get a new name",
@@ -266,8 +267,8 @@ PROBLEMS: Final[Messages] = {
         remedy="use resource {resource}, or delete it first",
     ),
     "takes_effect_at_next_online": Message(
-        "the change is stored; resource {resource} uses the new values when it next comes online: {properties}",
-        cause="The resource runs on with the former values, so that the change does not interrupt it.",
+        "resource {resource} uses the new values only after its next start: {properties}",
+        cause="The resource keeps running with the old values, so that the change does not interrupt it.",
         remedy="to use the new values now: quorate resource stop {resource!q} --wait && quorate resource "
         "start {resource!q}",
     ),

@@ -36,3 +36,12 @@ def agent_refusal(name: str, actions: Collection[str] = ()) -> str:
     """
     has_replicas = "promote" in actions and "notify" in actions and name not in _WORK_ALONE
     return _REFUSED.get(name, _REPLICATES if has_replicas else "")
+
+
+def agent_instance(resource_id: str) -> str:
+    """Return the name by which an agent knows a resource (`OCF_RESOURCE_INSTANCE`).
+
+    Agents name their pid files, state files and containers after it. So it must be unique on the node, and must not
+    change while the resource runs. The name of a resource is neither.
+    """
+    return f"quorate-{resource_id}"

@@ -3,7 +3,8 @@
 A dependency expression says which resources must be online before another one.
 
 An expression consists of parts that are joined by `and`. Each part is one resource, or alternatives in parentheses:
-`([a] or [b]) and [c]`. In Python, an expression is a tuple of parts, and each part is a tuple of alternatives. `AND`
+`(a or b) and c`. A comma means `and`. A name needs brackets if it has spaces or is a word such as `or`: `[web site]`.
+In Python, an expression is a tuple of parts, and each part is a tuple of alternatives. `AND`
 means the same as `and`. If there is no `and`, the parentheses can be left out. The text is read once, and every error
 is reported with its position.
 """
@@ -18,10 +19,11 @@ from quorate.model.problems import Problem, error, quoted
 
 Expression = tuple[tuple[str, ...], ...]
 
-RESOURCE: Final = "a name in brackets"
+RESOURCE: Final = "a name"
 """The words with which an error message says that a resource is expected."""
 
-_TOKEN: Final = re.compile(r"\[[^\[\]]*\]|[()]|[^\s\[\]()]+|\S")
+_TOKEN: Final = re.compile(r"\[[^\[\]]*\]|[(),]|[^\s\[\](),]+|\S")
+_WORDS: Final = frozenset({"and", "or", "(", ")", ",", "]", ""})
 
 
 def parse_dependency(text: str) -> tuple[Expression, tuple[Problem, ...]]:
@@ -36,6 +38,10 @@ def parse_dependency(text: str) -> tuple[Expression, tuple[Problem, ...]]:
     return (parts if not reader.problems else ()), tuple(reader.problems)
 
 
+def _is_name(word: str) -> bool:
+    return word.casefold() not in _WORDS
+
+
 class _Reader:
     """Reads the tokens of one expression from left to right."""
 
@@ -47,17 +53,20 @@ class _Reader:
 
     def read(self) -> Expression:
         words = {word.casefold() for word, _ in self.tokens}
-        if "or" in words and words.isdisjoint({"and", "(", ")"}):
+        if "or" in words and words.isdisjoint({"and", ",", "(", ")"}):
             self.tokens = [("(", 1), *self.tokens, (")", self.end)]
         parts = [self._part()]
         while self.at < len(self.tokens):
             word, place = self._next()
-            if word.casefold() != "and":
+            if word.casefold() not in {"and", ","}:
                 self._fault(word, place, "`and`")
-                if word == "(" or word.startswith("["):
+                if word == "(" or word.startswith("[") or (_is_name(word) and not self._has_name_next()):
                     self.at -= 1
             parts.append(self._part())
         return tuple(part for part in parts if part)
+
+    def _has_name_next(self) -> bool:
+        return self.at < len(self.tokens) and (_is_name(word := self.tokens[self.at][0]) or word == "(")
 
     def _skip_parenthesis(self) -> None:
         """Continue after the parenthesis with the error, so that one error is reported only once."""
@@ -66,7 +75,7 @@ class _Reader:
 
     def _part(self) -> tuple[str, ...]:
         word, place = self._next()
-        if word.startswith("["):
+        if _is_name(word):
             return self._name(word, place)
         if word != "(":
             self._fault(word, place, RESOURCE)
@@ -74,7 +83,7 @@ class _Reader:
         found: dict[str, None] = {}
         while True:
             word, place = self._next()
-            if not word.startswith("["):
+            if not _is_name(word):
                 self._fault(word, place, RESOURCE)
                 self._skip_parenthesis()
                 return tuple(found)
@@ -94,6 +103,8 @@ class _Reader:
         return self.tokens[self.at - 1]
 
     def _name(self, word: str, place: int) -> tuple[str, ...]:
+        if not word.startswith("["):
+            return (word,)
         name = word[1:-1].strip()
         if word.endswith("]") and name:
             return (name,)

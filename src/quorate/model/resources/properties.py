@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Sized
 from typing import Final, assert_never
 
+from quorate.model.amounts import amount_text, example_of, read_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
 from quorate.model.resources.health_check import read_health_check
@@ -127,6 +128,28 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     reserved_names: tuple[str, ...] = ()
     """Names that entries of the form NAME=value must not have, because the type sets them itself. Write them in lower
     case, and with _ instead of -."""
+    named_numbers: tuple[tuple[int, str], ...] = ()
+    """Numbers that people write and read as words, such as `never`."""
+
+
+def read_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+    """Return the number that a text such as `5s`, `2GiB` or `never` means. Return any other value unchanged."""
+    if not isinstance(value, str) or definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
+        return value
+    words = re.findall(r"[a-z]+|[0-9]", value.casefold())
+    for number, name in definition.named_numbers:
+        if words == re.findall(r"[a-z]+", name):
+            return number
+    amount = read_amount(value, definition.unit)
+    return value if amount is None else amount
+
+
+def with_unit(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+    """Return a number as its word, or with the unit that suits it. Return any other value unchanged."""
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        return value
+    named = (name for number, name in definition.named_numbers if number == value)
+    return next(named, "") or amount_text(value, definition.unit)
 
 
 def check_value(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
@@ -137,6 +160,9 @@ def check_value(definition: PropertyDefinition, value: PropertyValue, place: str
             return []
         return [error("secret_property_form", where=place, property=name, kind=kind, words=definition.words)]
     if not _is_of_kind(definition.kind, value):
+        if example := example_of(definition.unit):
+            kind = f"{kind} of {definition.unit}, or an amount such as {example}"
+        kind += "".join(f", or {quoted(word)}" for _, word in definition.named_numbers)
         return [error("property_kind", where=place, property=name, kind=kind, value=repr(value))]
     problems: list[Problem] = []
     if isinstance(value, int | float) and not isinstance(value, bool):

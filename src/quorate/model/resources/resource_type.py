@@ -8,6 +8,7 @@ and the name in Quorate (`command_line`), in upper or lower case.
 from __future__ import annotations
 
 import enum
+import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
@@ -17,8 +18,10 @@ from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import (
     PATH_FORMS,
     PropertyDefinition,
+    PropertyForm,
     PropertyValue,
     check_value,
+    read_value,
     too_many_given,
 )
 
@@ -165,6 +168,25 @@ class Objection(Value, frozen=True, kw_only=True):
     """True if the resource can run, and `reason` only says why its group requires a stronger proof."""
 
 
+def read_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+    """Return private properties that people have typed, such as `5s` or `192.0.2.10/24`, as the type expects them.
+
+    A value that cannot be read stays as it is, so that `check_properties` reports it.
+    """
+    values = dict(given)
+    for name, value in given.items():
+        if (definition := manifest.find(name)) is None:
+            continue
+        values[name] = read_value(definition, value)
+        found = re.fullmatch(r"(.+)/([0-9]{1,3})", str(value)) if definition.form is PropertyForm.IP_ADDRESS else None
+        if found and manifest.find("prefix_length"):
+            others = [given_value(manifest, given, other) for other in ("prefix_length", "subnet_mask")]
+            if not any(others):  # the length replaces both
+                values |= {name: found[1], "prefix_length": int(found[2])}
+                values |= {"subnet_mask": None} if manifest.find("subnet_mask") else {}
+    return values
+
+
 def check_properties(
     manifest: Manifest, given: Mapping[str, PropertyValue], where: str = "properties", sealed: Collection[str] = ()
 ) -> tuple[Problem, ...]:
@@ -172,7 +194,7 @@ def check_properties(
 
     `sealed` contains the names of the secret properties that are set. Their values are not read here.
     """
-    kind = manifest.display_name
+    kind = manifest.name
     if too_many := too_many_given(given, len(manifest.properties), f"resource type {kind}", where):
         return (too_many,)
     problems: list[Problem] = []

@@ -12,6 +12,7 @@ from xml.sax.saxutils import quoteattr
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
+from quorate.model.resources.agents import agent_instance
 from quorate.model.resources.workload import ResourceSpec
 
 ROLES: Final = {"online": "Started", "stopping": "Started"}
@@ -77,7 +78,7 @@ def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[Copy]:
 def _described(view: ClusterView, spec: ResourceSpec, copy: Copy) -> Iterator[str]:
     active = copy.node != 0
     yield (
-        f'<resource id={quoteattr(spec.name)} resource_agent={quoteattr(spec.type)} role="{copy.role}" '
+        f'<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} role="{copy.role}" '
         f'active="{_word(active)}" orphaned="false" blocked="false" managed="true" '
         f'failed="{_word(copy.failed)}" nodes_running_on="{int(active)}">'
     )

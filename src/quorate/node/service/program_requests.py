@@ -122,7 +122,7 @@ class ProgramRequests:
         holder = self._locks.take(host, resource, name, view.resources_of[view.resources[resource].record.group])
         if holder == resource:
             return DONE
-        return refusal(409, error("lock_taken", lock=name, resource=view.resources[holder].record.name))
+        return refusal(409, error("lock_taken", lock=name, resource=view.resource_name(view.resources[holder].record)))
 
 
 def _is_open_to_standbys(message: RequestToCluster) -> bool:

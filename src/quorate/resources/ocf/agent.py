@@ -26,7 +26,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import ClassVar, Final
 
-from quorate.model.resources.agents import TYPE_PREFIX, agent_refusal
+from quorate.model.resources.agents import TYPE_PREFIX, agent_instance, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import Manifest, Objection
 from quorate.model.secret_rule import is_secret_name
@@ -272,7 +272,7 @@ class OcfAgent(SandboxedService):
         for definition in self.manifest.properties:
             if definition.may_be_secret and (secret := await self.context.secret(definition.name)) is not None:
                 values[definition.name] = secret
-        return self._variables(action, self.context.name, values, depth=depth, is_probe=is_probe)
+        return self._variables(action, agent_instance(self.context.resource_id), values, depth=depth, is_probe=is_probe)
 
     @classmethod
     def _variables(

@@ -21,6 +21,7 @@ from typing import Final
 from xml.etree import ElementTree as ET
 
 from quorate.model.base import Damaged, LocalValue, Value, decode, encode, replace
+from quorate.model.resources.agents import agent_instance
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
@@ -288,7 +289,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         """Return where the copies of the service run."""
         end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), LIMIT_MS)
         try:
-            return _read_copies(end.output, self.context.name)
+            return _read_copies(end.output, agent_instance(self.context.resource_id))
         except ET.ParseError:
             raise ResourceFailed(f"the cluster does not say where the copies run: {end.text}") from None
 
@@ -312,7 +313,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def _environment(self, action: str, depth: int, *, is_probe: bool = False) -> dict[str, str]:
-        variables = copy_variables(self._copies, self.context.name, notify=action == "notify")
+        variables = copy_variables(self._copies, agent_instance(self.context.resource_id), notify=action == "notify")
         own = {f"OCF_RESKEY_{name}": value for name, value in variables.items()}
         return await super()._environment(action, depth, is_probe=is_probe) | own
 

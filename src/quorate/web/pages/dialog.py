@@ -106,7 +106,9 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
         method=action.method,
         path="/".join(("/v1", *(quote(part, safe="") for part in path_of_act(kind, name, verb)))),
         here=here,
-        back=f"/{kind if kind != 'resources' else 'groups'}" if action.ends_object else f"/{kind}/{quote(name)}",
+        back=f"/{kind if kind != 'resources' else 'groups'}"
+        if action.ends_object
+        else f"/{kind}/{quote(name, safe='')}",
         command=command_line(kind, name, verb, action, form),
         section=kind,
         body=action.body({**form, "object": name}),
@@ -133,7 +135,7 @@ def _votes_left(summary: ClusterSummary, node: str) -> str:
 
 def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary) -> str:
     """Return the path of the dialog that undoes an act, or an empty text if no act does that."""
-    here = f"/{kind}/{quote(name)}"
+    here = f"/{kind}/{quote(name, safe='')}"
     if verb == "move":
         return _path_back([(one.name, one.owner) for one in summary.status.groups if one.name == name and one.owner])
     return f"{here}/{action.opposite}" if action.opposite else ""
@@ -194,7 +196,7 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
         method="PATCH",
         path="/v1/properties",
         here=here,
-        back=f"/settings/{kind}/{quote(name) or 'all'}",
+        back=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
         command=command_to_set(kind, name, {key: texts[key] for key in changed}),
         section="",
         body=SetPropertiesRequest(objects=(ObjectPropertiesRequest(kind=kind, name=name, properties=values),)),

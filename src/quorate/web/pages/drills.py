@@ -92,7 +92,7 @@ def drill_dialog(here: str, kind: str, summary: ClusterSummary, form: Form) -> D
         return None
     words, note = KINDS[known]
     if known == "crash":
-        names = [resource.name for group in summary.status.groups for resource in group.resources][:MOST_ROWS]
+        names = [resource.full_name for group in summary.status.groups for resource in group.resources][:MOST_ROWS]
         field = Field("target", "Resource", form.get("target", next(iter(names), "")), suggestions=tuple(names))
     else:
         names = [node.name for node in summary.status.nodes]

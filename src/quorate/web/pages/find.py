@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import Final, Literal
 from urllib.parse import quote
@@ -32,7 +33,7 @@ class Found(LocalValue):
     @property
     def link(self) -> str:
         """Return the path of the object's page."""
-        return "/networks" if self.kind == "networks" else f"/{self.kind}/{quote(self.name)}"
+        return "/networks" if self.kind == "networks" else f"/{self.kind}/{quote(self.name, safe='')}"
 
 
 def find(status: ClusterStatus, text: str) -> tuple[Found, ...]:
@@ -40,9 +41,16 @@ def find(status: ClusterStatus, text: str) -> tuple[Found, ...]:
     names: list[tuple[Kind | Literal["networks"], str]] = [("groups", group.name) for group in status.groups]
     names += [("nodes", node.name) for node in status.nodes]
     names += [("networks", network.name) for network in status.networks]
-    names += [("resources", resource.name) for group in status.groups for resource in group.resources]
+    names += [("resources", resource.full_name) for group in status.groups for resource in group.resources]
     wanted = text.casefold().strip()
     return tuple(Found(kind, name) for kind, name in names if wanted in name.casefold())
+
+
+def _by_name(status: ClusterStatus) -> dict[str, Found]:
+    """Return all objects by their names in lower case. A resource needs no group if no other one has its name."""
+    objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
+    counts = Counter(name.rpartition("/")[2] for name in objects)
+    return {own: found for name, found in objects.items() if counts[own := name.rpartition("/")[2]] == 1} | objects
 
 
 def find_page(text: str) -> str:
@@ -58,7 +66,7 @@ def owner_of_settings(status: ClusterStatus, text: str) -> tuple[Found | None, s
     cluster.
     """
     words = text.split()
-    objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
+    objects = _by_name(status)
     named = next((word for word in words if word.casefold() in objects), None)
     if named is None:
         return None, text
@@ -75,7 +83,7 @@ def find_settings(settings: Iterable[PropertyView], text: str) -> tuple[Property
 def find_act(status: ClusterStatus, text: str) -> str:
     """Return the path of the dialog that the text names, such as `move web-shop to n3`. Return "" if it names none."""
     words = text.split()
-    objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
+    objects = _by_name(status)
     named = [objects[word.casefold()] for word in words if word.casefold() in objects]
     acts = [word.casefold() for word in words if word.casefold() not in objects]
     if not named or not acts:

@@ -9,7 +9,6 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.shown_text import type_title
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
 from quorate.output.cluster_summary import ClusterSummary, as_shown, is_served, is_under_way, next_owners, stranded
 from quorate.output.signs import Sign, sign_of_group, sign_of_resource
@@ -240,7 +239,7 @@ def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRo
     return ResourceRow(
         resource.name,
         sign_of_resource(resource.state, resource.desired_state),
-        type_title(resource.type),
+        resource.type,
         resource.detail or resource.last_failure or next(iter(resource.flags.values()), "") or _first_value(resource),
         summary.clock.when(resource.changed_at) if resource.changed_at else "",
     )

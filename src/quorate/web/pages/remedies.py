@@ -7,6 +7,7 @@ from typing import Final
 from urllib.parse import quote
 
 from quorate.model.base import LocalValue
+from quorate.model.resources.names import full_name
 from quorate.model.shown_text import counted
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
@@ -53,7 +54,15 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
                 pass
     for resource, nodes in limited.items():
         words = f"Let {resource} run on more nodes: {counted(len(nodes), 'node')} cannot run it now."
-        remedies.insert(1, Remedy(words, f"/resources/{quote(resource)}/change", "Change its nodes…", True))
+        remedies.insert(
+            1,
+            Remedy(
+                words,
+                f"/resources/{quote(full_name(found.group, resource), safe='')}/change",
+                "Change its nodes…",
+                True,
+            ),
+        )
     return tuple(remedies[:MOST_REMEDIES])
 
 

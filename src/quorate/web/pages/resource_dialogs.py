@@ -63,14 +63,14 @@ def change_resource_dialog(here: str, resource: ResourceView, chosen: TypeView |
     depends = ("--depends-on", needs) if needs != resource.depends_on else ()
     only_on = [word for name in owners for word in ("--possible-owner", name)]
     changes_owners = owners != resource.possible_owners
-    words = ("quorate", "resource", "set", resource.name, *_options(given), *depends)
+    words = ("quorate", "resource", "set", resource.full_name, *_options(given), *depends)
     return Dialog(
         title="Change {}",
         name=resource.name,
         method="PATCH",
-        path=f"/v1/resources/{quote(resource.name)}",
+        path=f"/v1/resources/{quote(resource.full_name, safe='')}",
         here=here,
-        back=f"/resources/{quote(resource.name)}",
+        back=f"/resources/{quote(resource.full_name, safe='')}",
         command=shlex.join((*words, *(only_on if changes_owners else ()))),
         section="groups",
         body=ResourceChange(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.shown_text import type_title
 from quorate.output.changes import ChangeLine, change_lines
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.property_value import value_text
@@ -37,7 +36,7 @@ def resource_page(
     """Return the content of the page of one resource."""
     return ResourcePage(
         resource=resource,
-        type=type_title(resource.type),
+        type=resource.type,
         sign=sign_of_resource(resource.state, resource.desired_state),
         explained=found,
         settings=_settings(resource.properties, resource.secrets),

@@ -1,0 +1,23 @@
+"""Show the properties of an object as people read them: with units and words, and only what is not the default."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
+from quorate.schema.objects import SettingView
+
+
+def view_settings(
+    definitions: Iterable[PropertyDefinition],
+    values: Mapping[str, PropertyValue],
+    defaults: Mapping[str, PropertyValue] | None = None,
+    *,
+    with_defaults: bool,
+) -> tuple[SettingView, ...]:
+    """Return the properties that differ from their defaults, or all. `defaults` replaces some of the defaults."""
+    return tuple(
+        SettingView(name=one.name, value=with_unit(one, value))
+        for one in definitions
+        if (value := values.get(one.name, one.default)) != (defaults or {}).get(one.name, one.default) or with_defaults
+    )

@@ -1,0 +1,25 @@
+"""A route of the REST API or the console, in whose path a name can contain a slash: `/resources/web%2Faddress`."""
+
+from __future__ import annotations
+
+from urllib.parse import unquote
+
+from starlette import routing
+from starlette.types import Scope
+
+from quorate.runtime.overriding import override
+
+
+class Route(routing.Route):
+    """Splits the path before it is decoded. Starlette would take `%2F` for the end of a name."""
+
+    @override
+    def matches(self, scope: Scope) -> tuple[routing.Match, Scope]:
+        """Return how well the request matches, and the names in its path."""
+        raw = (scope.get("raw_path") or b"").partition(b"?")[0].decode("latin-1")
+        if "%2f" not in raw.lower():
+            return super().matches(scope)
+        path = "/".join(unquote(part).replace("/", "%2F") for part in raw.split("/"))
+        match, found = super().matches({**scope, "path": path})
+        names = {key: name.replace("%2F", "/") for key, name in found.get("path_params", {}).items()}
+        return match, {**found, "path": path, "path_params": names}

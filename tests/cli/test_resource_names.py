@@ -1,0 +1,189 @@
+"""Two groups have resources with the same names, and every way to a resource finds the right one (decision 0240)."""
+
+from __future__ import annotations
+
+import ast
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import click
+import httpx2
+import pytest
+from click.testing import CliRunner
+from in_memory.command_line import CommandLine
+
+import quorate
+from quorate.api.routes import ROUTES
+from quorate.cli.main import main
+from quorate.model.messages.catalogue import PROBLEMS
+
+PROGRAM = ("--type", "generic_application", "command_line=/bin/sleep 9", "user=root")
+MORE_WORDS = {
+    "resource add-dependency": ("disk",),
+    "resource can-depend": ("disk",),
+    "resource remove-dependency": ("disk",),
+    "resource checkpoint add": ("/srv/state/of/server",),
+    "resource checkpoint remove": ("/srv/state/of/server",),
+    "resource copy": ("copy",),
+    "resource move-to-group": ("spare",),
+    "resource rename": ("other",),
+    "resource set": ("description=new",),
+    "drill crash": ("--yes",),
+}
+"""What commands need after the name of the resource."""
+FILE = """
+managed_by: team
+groups:
+  web:
+    resources:
+      server: {type: generic_application, properties: {command_line: /bin/web, user: root}}
+  wiki:
+    resources:
+      server:
+        type: generic_application
+        properties: {command_line: /bin/wiki, user: root}
+        secrets: [secret_environment]
+"""
+
+
+@pytest.fixture
+def twins(line: CommandLine) -> CommandLine:
+    line.run("group", "create", "spare")
+    for group in ("web", "wiki"):
+        line.run("group", "create", group)
+        for name in ("disk", "server"):
+            line.run("resource", "create", name, "--group", group, *PROGRAM)
+    return line
+
+
+def shown(line: CommandLine, name: str) -> dict[str, Any]:
+    found: dict[str, Any] = json.loads(line.run("resource", "show", name, "--json"))
+    return found
+
+
+def commands_about_a_resource(group: click.Group = main, path: str = "") -> Iterator[str]:
+    for name in group.list_commands(click.Context(group)):
+        command = group.get_command(click.Context(group), name)
+        assert command is not None
+        arguments = [one.metavar for one in command.params if isinstance(one, click.Argument)]
+        if isinstance(command, click.Group):
+            yield from commands_about_a_resource(command, f"{path}{name} ")
+        elif arguments[:1] == ["RESOURCE"] and name != "create":
+            yield path + name
+
+
+def test_every_command_needs_the_group_and_leaves_the_other_resource_alone(twins: CommandLine) -> None:
+    commands, other = sorted(commands_about_a_resource()), shown(twins, "web/server")
+    assert len(commands) > 15, "the search finds nothing"
+    for command in commands:
+        words, more = command.split(), MORE_WORDS.get(command, ())
+        assert "name the group, too: web/server, wiki/server" in twins.run(*words, "server", *more, status=2), command
+        answer = CliRunner().invoke(main, [*words, "wiki/server", *more], env={"QUORATE_ROOT": str(twins.root)})
+        assert not re.search(r"name_ambiguous|name_unknown|route_unknown|internal_fault", answer.output), command
+        assert not re.search(r"quorate [a-z -]+ '?(server|disk)\b", answer.output), answer.output
+        assert shown(twins, "web/server") == other, command
+        match command:
+            case "resource delete":
+                twins.run("resource", "create", "server", "--group", "wiki", *PROGRAM)
+            case "resource rename":
+                twins.run("resource", "rename", "other", "server")
+            case "resource move-to-group":
+                twins.run("resource", "move-to-group", "spare/server", "wiki")
+            case _:
+                pass
+
+
+def test_every_route_takes_a_resource_with_its_group(twins: CommandLine) -> None:
+    routes = [route for route in ROUTES if route.path.startswith("/v1/resources/{name}")]
+    transport = httpx2.HTTPTransport(uds=str(twins.root / "run/quorate/service.sock"))
+    with httpx2.Client(transport=transport, base_url="http://localhost") as http:
+        for route in routes:
+            query = {"preview": "true"} if route.changes else {}
+            answer = http.request(route.method, route.path.format(name="wiki%2Fserver"), params=query)
+            assert not re.search(r"name_ambiguous|route_unknown|no resource 'wiki", answer.text), route.path
+        assert http.get("/v1/resources/WIKI%2fServer").json()["group"] == "wiki"
+        assert http.get("/v1/resources/server").status_code == 409
+
+
+def test_no_proposed_command_takes_the_bare_name_of_a_resource() -> None:
+    proposing = {code for code, message in PROBLEMS.items() if "{resource!q}" in message.remedy}
+    assert len(proposing) > 10, "the search finds nothing"
+    faults = []
+    for path in Path(next(iter(quorate.__path__))).rglob("*.py"):
+        text = path.read_text()
+        faults += re.findall(r"quorate (?:resource [a-z -]+|explain resource|logs) \{[\w.(]*\.(?:name|subject)\b", text)
+        for call in ast.walk(ast.parse(text)) if "resource=" in text else ():
+            if isinstance(call, ast.Call) and call.args and getattr(call.args[0], "value", None) in proposing:
+                given = (ast.unparse(one.value) for one in call.keywords if one.arg == "resource")
+                faults += [f"{path.name}: {ast.unparse(call.args[0])}" for one in given if one.endswith(".name")]
+    assert not faults, "use ClusterView.resource_name"
+
+
+def test_name_is_taken_only_in_its_own_group(twins: CommandLine) -> None:
+    taken = "there is already a resource 'web/server'"
+    assert taken in twins.run("resource", "create", "Server", "--group", "web", *PROGRAM, status=2)
+    assert taken in twins.run("resource", "rename", "web/disk", "server", status=2)
+    assert taken in twins.run("resource", "move-to-group", "wiki/server", "web", status=2)
+    assert "did you mean web/server?" in twins.run("resource", "show", "web/sever", status=2)
+    twins.run("resource", "delete", "web/server")
+    assert shown(twins, "server")["group"] == "wiki"
+
+
+def test_dependencies_and_copies_stay_in_their_group(twins: CommandLine) -> None:
+    twins.run("resource", "set", "wiki/server", "--depends-on", "disk")
+    twins.run("resource", "set", "web/server", "--depends-on", "web/disk")
+    refused = twins.run("resource", "set", "web/server", "--depends-on", "wiki/disk", status=2)
+    assert "resource wiki/disk is in another group" in refused
+    assert twins.run("resource", "copy", "wiki/server", "server", "--group", "spare").startswith("spare/server: ")
+    for group in ("web", "wiki", "spare"):
+        found = json.loads(twins.run("resource", "dependencies", f"{group}/server", "--json"))
+        assert found["expression_by_id"] == f"[{shown(twins, f'{group}/disk')['id']}]"
+
+
+def test_history_and_properties_tell_the_resources_apart(twins: CommandLine) -> None:
+    twins.run("set", "resource/wiki/server", "restart_threshold=7")
+    assert re.search(r"restart_threshold +7 ", twins.run("properties", "resource", "wiki/server"))
+    assert "restart_threshold" not in twins.run("resource", "show", "web/server")
+    twins.run("resource", "delete", "web/server")
+    twins.run("history", "revert", str(twins.world.engine.engine.revision))
+    for group in ("web", "wiki"):
+        changes = json.loads(twins.run("history", "list", "--object", f"{group}/disk", "--json"))["changes"]
+        created = {one["record"]["object_id"] for one in changes}
+        assert shown(twins, f"{group}/disk")["id"] in created
+    assert shown(twins, "web/server")["id"] != shown(twins, "wiki/server")["id"]
+
+
+def test_backup_restores_resources_with_the_same_name(twins: CommandLine, tmp_path: Path) -> None:
+    before, file = shown(twins, "web/server")["id"], str(tmp_path / "backup")
+    twins.run("cluster", "backup", file)
+    twins.run("resource", "delete", "web/server")
+    twins.run("resource", "create", "server", "--group", "web", *PROGRAM)
+    assert re.search(r"added +resource +web/server", twins.run("cluster", "restore", file, "--preview"))
+    twins.run("cluster", "restore", file, "--force")
+    assert shown(twins, "web/server")["id"] == before
+
+
+def test_file_has_the_same_name_in_two_groups(line: CommandLine, tmp_path: Path) -> None:
+    file, secret = tmp_path / "cluster.yaml", tmp_path / "secret"
+    file.write_text(FILE)
+    secret.write_text("KEY=value\n")
+    apply = ("apply", "-f", str(file), "--secret-file")
+    assert "name_ambiguous" in line.run(*apply, f"server/secret_environment={secret}", status=2)
+    line.run(*apply, f"wiki/server/secret_environment={secret}")
+    assert [shown(line, f"{group}/server")["secrets"] for group in ("web", "wiki")] == [[], ["secret_environment"]]
+    assert "quorate resource set wiki/server --secret-file" in line.run("export")
+    assert line.run("diff", "-f", str(file)) == "no differences\n"
+    file.write_text(FILE.replace("server: {", "site: {"))
+    line.run("apply", "-f", str(file))
+    assert shown(line, "server")["group"] == "wiki"
+
+
+def test_shell_offers_resources_with_their_groups(twins: CommandLine) -> None:
+    twins.run("resource", "rename", "wiki/disk", "data")
+    words = {"COMP_WORDS": "quorate resource show ", "COMP_CWORD": "3"}
+    environment = {"QUORATE_ROOT": str(twins.root), "_QUORATE_COMPLETE": "bash_complete", **words}
+    offered = CliRunner().invoke(main, env=environment, prog_name="quorate").output.replace("plain,", "").split()
+    assert sorted(offered) == ["data", "disk", "web/disk", "web/server", "wiki/data", "wiki/server"]
