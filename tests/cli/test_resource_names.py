@@ -18,7 +18,7 @@ from in_memory.command_line import CommandLine
 import quorate
 from quorate.api.routes import ROUTES
 from quorate.cli.main import main
-from quorate.model.messages.catalogue import PROBLEMS
+from quorate.model.messages import nodes, resources, status
 
 PROGRAM = ("--type", "generic_application", "command_line=/bin/sleep 9", "user=root")
 MORE_WORDS = {
@@ -109,7 +109,7 @@ def test_every_route_takes_a_resource_with_its_group(twins: CommandLine) -> None
 
 
 def test_no_proposed_command_takes_the_bare_name_of_a_resource() -> None:
-    proposing = {code for code, message in PROBLEMS.items() if "{resource!q}" in message.remedy}
+    proposing = {code for area in (nodes, resources, status) for code, message in area.PROBLEMS.items() if "{resource!q}" in message.remedy}
     assert len(proposing) > 10, "the search finds nothing"
     faults = []
     for path in Path(next(iter(quorate.__path__))).rglob("*.py"):
