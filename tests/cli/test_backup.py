@@ -51,7 +51,7 @@ def test_restore_has_a_preview_and_is_refused_while_other_nodes_are_up(line: Com
     line.run("cluster", "backup", "--to", path)
     line.run("group", "delete", "web")
     assert "[cluster_node_up at cluster]" in line.run("cluster", "restore", path, status=2)
-    shown = line.run("cluster", "restore", path, "--preview", status=2)
+    shown = line.run("cluster", "restore", path, "--preview")
     assert "added    group     web" in shown
     assert "1 object would change; nothing was changed" in shown
     answer = json.loads(line.run("cluster", "restore", path, "--force", "--json"))

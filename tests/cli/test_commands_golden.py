@@ -386,6 +386,6 @@ def test_types_are_searched_and_their_properties_shown(line: CommandLine) -> Non
     assert "systemd:UNIT" in line.run("type", "list")
     shown = line.run("type", "show", "IP Address").splitlines()
     assert shown[0].split() == ["type", "ip_address"]
-    assert "address            required  -     IPv4 or IPv6 address" in shown
-    assert "subnet_mask        -         -     subnet mask of an IPv4 address, instead of prefix_length" in shown
+    assert any(row.startswith("probe_fresh_ms     5 s       how long") for row in shown)
+    assert "subnet_mask        -         subnet mask of an IPv4 address, instead of prefix_length" in shown
     assert "did you mean ip_address?" in line.run("type", "show", "ip_adress", status=2)

@@ -133,9 +133,8 @@ def test_a_running_group_goes_on_and_the_preview_says_what_waits_for_a_restart(f
         ("web", 200), ("site", "/bin/sleep 8"),
     ]  # fmt: skip
     files.apply(changed)
-    for taken, kind in {"address": "IP Address", "site": "IP Address"}.items():
-        other = f"managed_by: web-team\ngroups: {{data: {{resources: {{{taken}: {{type: {kind}}}}}}}}}"
-        assert f"group web already has a resource with the name {taken}" in files.apply(other, status=2)
+    other = "managed_by: web-team\ngroups: {web: {resources: {site: {type: ip_address}}}}"
+    assert "[resource_type_differs at" in files.apply(other, status=2)
     without = "managed_by: web-team\n"
     before = files.revision
     assert "[group_not_offline at groups.web]" in files.apply(without, status=2)
@@ -190,9 +189,10 @@ def test_every_problem_of_a_wrong_file_is_reported_with_its_line(files: Files) -
     both_parts = problems("groups:\n  web: {priorty: 7}\n  web: {priority: x}")
     assert set(both_parts.values()) == {"file_name_twice", "property_unknown", "property_kind"}
     twice = "groups:\n  a: {resources: {x: {type: IP Address}}}\n  A:\n    resources:\n      X: {type: IP Address}"
+    twice += "\n      x: {type: IP Address}"
     assert {where for where, code in problems(twice).items() if code == "name_in_use"} == {
         "line 3: groups.A",
-        "line 5: groups.A.resources.X",
+        "line 6: groups.A.resources.x",
     }
     assert files.revision == before
 
@@ -276,7 +276,7 @@ def test_the_advice_for_a_missing_property_works_with_a_file(files: Files) -> No
     found = json.loads(files.apply(text, "--preview", "--json", status=2))["problems"]
     assert [one["remedy"] for one in found if one["code"] == "property_required"] == [
         "add to the properties in the file: address: VALUE",
-        "list password under secrets in the file, and give --secret-file red/password=FILE",
+        "list password under secrets in the file, and give --secret-file g/red/password=FILE",
     ]
     text = text.replace("ip_address", "ip_address, properties: {address: 127.0.1.60}")
     text = text.replace("any", "any, secrets: [password]")

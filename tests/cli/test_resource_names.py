@@ -31,7 +31,6 @@ MORE_WORDS = {
     "resource move-to-group": ("spare",),
     "resource rename": ("other",),
     "resource set": ("description=new",),
-    "drill crash": ("--yes",),
 }
 """What commands need after the name of the resource."""
 FILE = """
@@ -109,12 +108,19 @@ def test_every_route_takes_a_resource_with_its_group(twins: CommandLine) -> None
 
 
 def test_no_proposed_command_takes_the_bare_name_of_a_resource() -> None:
-    proposing = {code for area in (nodes, resources, status) for code, message in area.PROBLEMS.items() if "{resource!q}" in message.remedy}
+    proposing = {
+        code
+        for area in (nodes, resources, status)
+        for code, message in area.PROBLEMS.items()
+        if "{resource!q}" in message.remedy
+    }
     assert len(proposing) > 10, "the search finds nothing"
     faults = []
     for path in Path(next(iter(quorate.__path__))).rglob("*.py"):
         text = path.read_text()
-        faults += re.findall(r"quorate (?:resource [a-z -]+|explain resource|logs) \{[\w.(]*\.(?:name|subject)\b", text)
+        faults += re.findall(
+            r"quorate (?:resource [a-z -]+|explain resource|logs) \{(?:shlex.quote\()?[\w.]*\.(?:name|subject)\b", text
+        )
         for call in ast.walk(ast.parse(text)) if "resource=" in text else ():
             if isinstance(call, ast.Call) and call.args and getattr(call.args[0], "value", None) in proposing:
                 given = (ast.unparse(one.value) for one in call.keywords if one.arg == "resource")
@@ -158,7 +164,7 @@ def test_history_and_properties_tell_the_resources_apart(twins: CommandLine) -> 
 
 def test_backup_restores_resources_with_the_same_name(twins: CommandLine, tmp_path: Path) -> None:
     before, file = shown(twins, "web/server")["id"], str(tmp_path / "backup")
-    twins.run("cluster", "backup", file)
+    twins.run("cluster", "backup", "--to", file)
     twins.run("resource", "delete", "web/server")
     twins.run("resource", "create", "server", "--group", "web", *PROGRAM)
     assert re.search(r"added +resource +web/server", twins.run("cluster", "restore", file, "--preview"))
@@ -187,3 +193,11 @@ def test_shell_offers_resources_with_their_groups(twins: CommandLine) -> None:
     environment = {"QUORATE_ROOT": str(twins.root), "_QUORATE_COMPLETE": "bash_complete", **words}
     offered = CliRunner().invoke(main, env=environment, prog_name="quorate").output.replace("plain,", "").split()
     assert sorted(offered) == ["data", "disk", "web/disk", "web/server", "wiki/data", "wiki/server"]
+
+
+def test_two_databases_cannot_have_the_same_data_folder(twins: CommandLine) -> None:
+    create = ("resource", "create", "db", "--type", "postgresql", "--group")
+    twins.run(*create, "web")
+    assert "resource db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)
+    twins.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
+    assert "data_folder_in_use" in twins.run("resource", "set", "wiki/db", "data_folder=", status=2)

@@ -210,7 +210,7 @@ async def test_viewer_reads_notes_and_cannot_write_them(browser: Browser) -> Non
 async def test_search_finds_objects_and_opens_the_dialog_of_an_act(browser: Browser) -> None:
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
-    assert 'href="/resources/site"' in (await browser.http.get("/find?q=SI")).text
+    assert 'href="/resources/web%2Fsite"' in (await browser.http.get("/find?q=SI")).text
     for text, path in {
         "move web": "/groups/web/move",
         "stop web": "/groups/web/stop",
@@ -308,7 +308,7 @@ async def test_group_without_failover_target_shows_what_would_help(browser: Brow
     page = (await browser.http.get("/groups/web")).text
     assert "If node1 is lost, no other node can take web." in page
     assert 'href="/nodes/node2/resume" data-dialog>Resume…</a>' in page
-    assert re.search(r'href="/resources/site/change" data-dialog>Change its nodes…</a>', page)
+    assert re.search(r'href="/resources/web%2Fsite/change" data-dialog>Change its nodes…</a>', page)
 
 
 @pytest.mark.parametrize(
@@ -408,7 +408,7 @@ async def test_links_tell_resources_with_the_same_name_apart(browser: Browser) -
         assert answer.status_code == 200, path
         assert "several groups have" not in answer.text, path
         found = set(re.findall(r'(?:href|action)="(/(?:settings/resource|resources)/[^"]+)"', answer.text)) - seen
-        assert all(re.search(r"/(web|wiki)%2Fsite", link) for link in found), path
+        assert all(re.search(r"/(web|wiki)%2Fsite", link) for link in found), (path, found)
         seen |= found
         waiting += [link for link in found if "wiki" in link and not re.search(r"site/\w+_", link)]
     assert {"/resources/web%2Fsite", "/resources/wiki%2Fsite/change", "/settings/resource/wiki%2Fsite"} <= seen

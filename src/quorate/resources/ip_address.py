@@ -53,7 +53,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.IP_ADDRESS,
             required=True,
             exclusive=True,
-            words="IPv4 or IPv6 address; 192.0.2.10/24 also sets prefix_length",
+            words="IPv4 or IPv6 address, such as 192.0.2.10 or 192.0.2.10/24",
         ),
         PropertyDefinition(
             name="subnet_mask",

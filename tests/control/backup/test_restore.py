@@ -117,11 +117,12 @@ async def test_restore_reverses_every_change_of_the_configuration_since_the_back
     seen = await put_back(world, archive, preview=True)
     reported = {(item.action, item.kind, item.name) for item in seen.items}
     assert reported == {
-        ("removed", "group", "News"), ("removed", "resource", "News-app"), ("added", "group", "mail"),
-        ("added", "resource", "mail-app"), ("changed", "resource", "web-app"), ("changed", "cluster", "alpha"),
+        ("removed", "group", "News"), ("removed", "resource", "News/News-app"), ("added", "group", "mail"),
+        ("added", "resource", "mail/mail-app"), ("changed", "resource", "web/web-app"),
+        ("changed", "cluster", "alpha"),
         ("added", "set", "rest"), ("changed", "set", "tier"), ("removed", "set", "new"),
     }  # fmt: skip
-    (app,) = (item.detail for item in seen.items if item.name == "web-app")
+    (app,) = (item.detail for item in seen.items if item.name == "web/web-app")
     assert app.startswith("command_line: '/bin/false' -> '"), "a backup may come from somebody else, and this will run"
     assert await configuration(world) != before
     untouched = await membership_data(world)
@@ -403,6 +404,7 @@ def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:
     return (
         (keys.SPEC_RESOURCE + "r", program),
         (keys.SPEC_RESOURCE + "s", ResourceSpec(id="s", name="web-APP", type="no/type", group="none")),
+        (keys.SPEC_RESOURCE + "u", ResourceSpec(id="u", name="web-app", type="no/type", group="none")),
         (keys.SPEC_FENCE + "pdu", pdu),
         (keys.SPEC_GROUP + "g", GroupSpec(id="g", name="../up", priority=-1, depends_on=(("g",),))),
         (keys.SPEC_SET + "t", GroupSetSpec(id="t", name="", groups=("gone",), startup_delay_s=-1)),
@@ -428,7 +430,12 @@ async def test_restore_checks_objects_like_commands_do_and_reports_all_problems(
     seen = await put_back(world, archive, preview=True)
     assert {problem.code for problem in seen.problems if problem.severity is Severity.ERROR} == REFUSED
     missing = {problem.where for problem in seen.problems if problem.code == "backup_incomplete"}
-    assert missing == {"resource/bad\x1b.depends_on", "resource/web-APP.group", "set/.groups"}
+    assert missing == {
+        "resource/bad\x1b.depends_on",
+        "resource/none/web-APP.group",
+        "resource/none/web-app.group",
+        "set/.groups",
+    }
 
 
 async def test_backup_is_refused_if_a_program_in_it_has_no_user(world: NodeInMemory) -> None:

@@ -71,7 +71,7 @@ async def test_core_group_takes_a_free_name_if_other_groups_have_its_usual_name(
     await make_resource(world, "cluster-address", "Cluster")
     await run(world, set_cluster(address="127.0.1.100"))
     assert world.view.groups[CORE_GROUP].record.name == "cluster-2"
-    assert world.view.resources[CORE_ADDRESS].record.name == "cluster-address-2"
+    assert world.view.resources[CORE_ADDRESS].record.name == "cluster-address"
 
 
 @pytest.mark.parametrize(

@@ -284,9 +284,9 @@ async def test_copy_of_a_resource_in_another_group_includes_all_its_dependencies
     await prepare_copying(world)
     await run(world, copy(world, "a", name="m", group="mail", names={"y": "other y"}))
     copied = {r.name: r for r in world.view.resources_of[world.group_id("mail")].values()}
-    assert copied.keys() == {"m", "m-x", "other y"}
-    assert copied["m"].depends_on == ((copied["m-x"].id,),)
-    assert copied["m-x"].depends_on == ((copied["other y"].id,),)
+    assert copied.keys() == {"m", "x", "other y"}
+    assert copied["m"].depends_on == ((copied["x"].id,),)
+    assert copied["x"].depends_on == ((copied["other y"].id,),)
     assert (copied["m"].starts_after, copied["m"].restart_delay_ms) == ((), 7)
     await run(world, copy(world, "b", name="b2", with_dependencies=True))
     (below,) = (r for r in world.view.resources_of[world.group_id("web")].values() if r.name == "b2-y")
@@ -299,7 +299,7 @@ async def test_copy_of_a_resource_is_refused_with_all_errors_at_once(world: Node
     ]  # fmt: skip
     wrong = copy(world, "a", name="B", names={"z": "w"}, properties={"stop_grace": 1})
     assert sorted(await refused(world, wrong)) == ["name_in_use", "not_copied", "type_property_unknown"]
-    assert await refused(world, copy(world, "a", name="m", group="mail", names={"x": "c"})) == ["name_in_use"]
+    assert await refused(world, copy(world, "a", name="m", group="mail", names={"x": "M"})) == ["name_in_use"]
 
 
 class _Single:

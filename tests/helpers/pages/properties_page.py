@@ -11,7 +11,7 @@ from pathlib import Path
 
 from quorate.model.common_properties import CLASSES
 from quorate.model.common_properties.unsupported import NOT_OFFERED
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, with_unit
 from quorate.model.resources.resource_type import NEVER_MS
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/properties.md"
@@ -28,6 +28,7 @@ everywhere, regardless of case.
 
 - A list is written `a,b`. Quantities are a list of `NAME=NUMBER`: `demand=memory_mib=2048,license=1`. JSON has lists.
 - `NAME=` (in JSON null) returns a property to its default. All-ones is 4294967295.
+- Times and sizes can have a unit, such as `5s` or `2GiB`. A plain number has the unit in the table.
 - Secret properties of a resource's type go by `--secret-file NAME=FILE`, and are shown by name alone
   ([resources](resources.md#secret-properties)).
 - An unknown, ill-typed or out-of-range value, or one that is only shown, is refused together with everything else
@@ -78,7 +79,8 @@ def _range(definition: PropertyDefinition) -> str:
         return ", ".join(definition.choices)
     if definition.minimum is None or definition.maximum is None:
         return ""
-    return f"{definition.minimum:.0f}–{_number(definition.maximum)}"
+    named = "".join(f"; `{word}` is {_number(number)}" for number, word in definition.named_numbers)
+    return f"{definition.minimum:.0f}–{_number(definition.maximum)}{named}"
 
 
 def _number(value: float) -> str:
@@ -94,7 +96,7 @@ def _default(definition: PropertyDefinition) -> str:
         case bool(value):
             return "yes" if value else "no"
         case int() | float() as number:
-            return _number(number)
+            return str(with_unit(definition, number))
         case value:
             return str(value)
 

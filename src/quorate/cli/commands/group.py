@@ -318,7 +318,9 @@ def list_groups(session: Session, text: str) -> None:
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
 @reads
 def show(session: Session, name: str, with_defaults: bool) -> None:
-    r"""Show one group, with its resources and the properties that differ from their defaults.
+    r"""Show one group with its resources.
+
+    Properties that have their defaults are left out.
 
     \b
     Example:

@@ -375,7 +375,7 @@ def move_to_group(session: Session, name: str, group: str) -> None:
     multiple=True,
     metavar="OLD=NEW",
     help="If resource OLD is copied, too, name its copy NEW. Repeat the option for more resources. Default: "
-    "NEW_NAME-OLD.",
+    "OLD, or NEW_NAME-OLD if the group has this name already.",
 )
 @click.option(
     "--set",
@@ -440,9 +440,10 @@ def list_resources(session: Session, text: str) -> None:
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
 @reads
 def show(session: Session, name: str, with_defaults: bool) -> None:
-    r"""Show one resource, with the properties that differ from their defaults.
+    r"""Show one resource with its properties.
 
-    If several groups have a resource with this name, write GROUP/NAME.
+    Properties that have their defaults are left out. If several groups have a resource with this name, write
+    GROUP/NAME.
 
     \b
     Example:

@@ -8,12 +8,13 @@ import sys
 import click
 
 from quorate.cli.exit_statuses import Exit
+from quorate.cli.noun import Noun
 from quorate.cli.property_values import given_properties, secret_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, changes, local, not_empty, reads
 
 
-@click.group("type")
+@click.group("type", cls=Noun)
 def resource_type() -> None:
     """List resource types and their properties, and check and register your own types."""
 
@@ -41,7 +42,7 @@ def list_types(session: Session, text: str) -> None:
 def show_type(session: Session, name: str) -> None:
     r"""Show the properties of a resource type, with their defaults.
 
-    Set these properties with `quorate resource create --set NAME=VALUE`.
+    Set these properties with `quorate resource create NAME=VALUE`.
 
     \b
     Example:

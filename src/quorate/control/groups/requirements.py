@@ -34,7 +34,7 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
             )
         ]
     found = list(check_properties(manifest, resource.properties, where, resource.secrets))
-    found += clear_secret_problems(manifest, resource)
+    found += clear_secret_problems(manifest, resource, view.resource_name(resource))
     for name, secret in resource.secrets.items():
         if secret.missing:
             about, command = describe_secret(resource, name), how_to_set(view, resource, name)
@@ -52,12 +52,10 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
     return found
 
 
-def clear_secret_problems(manifest: Manifest, resource: ResourceSpec) -> list[Problem]:
+def clear_secret_problems(manifest: Manifest, resource: ResourceSpec, shown: str) -> list[Problem]:
     """Return an error for every secret that is stored among the ordinary properties, where everybody can read it."""
     clear = [name for name in resource.properties if (found := manifest.find(name)) is not None and found.secret]
-    return [
-        error("secret_in_clear", where=f"properties.{name}", resource=resource.name, property=name) for name in clear
-    ]
+    return [error("secret_in_clear", where=f"properties.{name}", resource=shown, property=name) for name in clear]
 
 
 def _meets(view: ClusterView, provider: str, required: RequiredDependency, types: TypeCatalogue) -> bool:

@@ -151,7 +151,7 @@ def create_resource(
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
     spec = with_type_requirements(replace(plain, **{**defaults, **values}), manifest)
     spec = with_secrets(spec, _set(secret_values(manifest, request.properties)), change_context)
-    if in_use := _node_address_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
+    if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_warnings(view, manifest, spec)
     change = Change(
@@ -233,7 +233,7 @@ def change_resource(
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     if manifest is not None:
-        in_use = _node_address_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
+        in_use = _in_use_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
         if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
         problems += _shared_value_warnings(view, manifest, changed)
@@ -242,6 +242,27 @@ def change_resource(
     problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
     return audited(change, change_context, "set", "resource")
+
+
+def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+    return _node_address_problems(view, manifest, spec) + _data_folder_problems(view, manifest, spec)
+
+
+def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+    """Return a problem if another replicated resource has the same data folder, for example the default one."""
+    return [
+        error(
+            "data_folder_in_use",
+            where=f"properties.{one.name}",
+            resource=view.resource_name(other),
+            folder=folder,
+            property=one.name,
+        )
+        for one in manifest.properties
+        if one.holds_data and manifest.is_replicated and (folder := spec.properties.get(one.name, one.default))
+        for other in (known.record for known in view.resources.values())
+        if other.type == spec.type and other.id != spec.id and other.properties.get(one.name, one.default) == folder
+    ]
 
 
 def _node_address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
@@ -352,7 +373,7 @@ def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> lis
     problems = name_problems(spec.name, "name") + record_problems(RESOURCE, spec, RESOURCE_PROPERTIES)
     if manifest is not None:
         problems += check_properties(manifest, spec.properties, sealed=spec.secrets)
-        problems += clear_secret_problems(manifest, spec)
+        problems += clear_secret_problems(manifest, spec, spec.name)
         actions = ("already_running_action", "embedded_failure_action")
         problems += _action_problems(manifest, {name: getattr(spec, name) for name in actions})
         problems += _loss_problems(manifest, spec.acceptable_loss)

@@ -17,7 +17,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.records import Guard, guard
+from quorate.model.records import Guard, Write, guard
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400

@@ -291,8 +291,10 @@ def _explain_failed_stops(
             )
             if resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
                 steps += (
-                    f"or kill its processes: quorate resource set {view.resource_name(resource)!r} "
-                    "--stop-failure-action end",
+                    (
+                        f"or kill its processes: quorate resource set {view.resource_name(resource)!r} "
+                        "--stop-failure-action end"
+                    ),
                 )
             sentences.append(sentence)
             remedies += steps
@@ -321,8 +323,10 @@ def _explain_resource(
     if state.flags.found and state.state == "cannot_anywhere":
         steps = (
             f"stop the program that already runs there, then start the group: {start}",
-            f"or let Quorate end it: quorate resource set {view.resource_name(resource)!r} "
-            "--already-running-action restart",
+            (
+                f"or let Quorate end it: quorate resource set {view.resource_name(resource)!r} "
+                "--already-running-action restart"
+            ),
         )
     elif state.state == "cannot_here":
         elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""

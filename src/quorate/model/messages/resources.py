@@ -76,6 +76,12 @@ PROBLEMS: Final[Messages] = {
         cause="The other resource is already part of the dependency, perhaps as one of several alternatives.",
         remedy="see the dependencies of the resource: quorate resource dependencies {resource!q}",
     ),
+    "data_folder_in_use": Message(
+        "resource {resource} already keeps its data in {folder}",
+        cause="Each of the two resources has a replica on the same nodes, so they would use the same files.",
+        remedy="choose another folder, and another port: {property}=FOLDER port=NUMBER",
+        status=409,
+    ),
     "dependency_form": Message(
         "{expected} is expected at character {place} of the dependency, not {found}",
         cause="A dependency consists of names, which are joined by `and` or by commas. Alternatives are joined by "

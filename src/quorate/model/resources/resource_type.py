@@ -173,11 +173,10 @@ def read_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> d
 
     A value that cannot be read stays as it is, so that `check_properties` reports it.
     """
-    values = dict(given)
-    for name, value in given.items():
-        if (definition := manifest.find(name)) is None:
-            continue
-        values[name] = read_value(definition, value)
+    known = {name: definition for name in given if (definition := manifest.find(name)) is not None}
+    values = {**given, **{name: read_value(definition, given[name]) for name, definition in known.items()}}
+    for name, definition in known.items():
+        value = given[name]
         found = re.fullmatch(r"(.+)/([0-9]{1,3})", str(value)) if definition.form is PropertyForm.IP_ADDRESS else None
         if found and manifest.find("prefix_length"):
             others = [given_value(manifest, given, other) for other in ("prefix_length", "subnet_mask")]
