@@ -43,6 +43,7 @@ HOMES = {
     "textual": ["cli.top.*"],
     "starlette": [
         "api.*",
+        "runtime.routes",
         "web.app",
         "web.changing",
         "web.dialogs",

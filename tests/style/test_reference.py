@@ -110,6 +110,7 @@ def test_every_state_in_answers_of_the_api_is_in_the_reference() -> None:
     ]
     answers = {kind for module in modules for kind in vars(module).values() if isinstance(kind, type)}
     states = {kind.__name__: get_type_hints(kind).get("state") for kind in answers if issubclass(kind, Value)}
+    del states["GroupEntry"]  # a configuration file has the desired state
     assert len([state for state in states.values() if state is not None]) > 5
     assert [name for name, state in states.items() if state is not None and state not in known] == []
 

@@ -373,7 +373,7 @@ def test_only_the_preferred_nodes_have_a_replica_if_the_number_is_limited() -> N
     refused = objection(cluster.view, cluster.view.groups["g"].record, 3)
     assert refused == Reason(code="no_replica", node=3, subject="r")
     (step,) = steps_to_accept_group(PlacementState(cluster.view), cluster.view.groups["g"].record, (refused,))
-    assert step.endswith("quorate resource set 'r' --standbys NUMBER")
+    assert step.endswith("quorate resource set 'g/r' --standbys NUMBER")
     cluster.down(1)
     cluster.run()
     assert cluster.view.assignments["g"].record.owner == 2
@@ -635,7 +635,7 @@ def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
     cluster.has_data = {1, 2}
     cluster.run()
     assert "r" not in cluster.view.replication
-    assert "quorate resource set 'r' --possible-owner NODE" in cluster.explanation()
+    assert "quorate resource set 'g/r' --possible-owner NODE" in cluster.explanation()
     cluster.change(possible_owners=(2,))
     cluster.run()
     cluster.change(possible_owners=())

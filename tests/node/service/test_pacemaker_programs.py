@@ -116,7 +116,8 @@ async def test_agent_learns_the_names_of_nodes_and_where_its_resource_runs(agent
     exit_code, status = await agent.call("crm_mon -1 --output-as=xml")
     assert exit_code == 0
     assert '<node name="node3" id="3" online="false"' in status
-    assert '<resource id="db" resource_agent="generic_application" role="Started" active="true"' in status
+    (own,) = agent.world.view.resources
+    assert f'<resource id="quorate-{own}" resource_agent="generic_application" role="Started" active="true"' in status
     assert (await agent.call("pacemakerd -$"))[1].startswith("Pacemaker 2.1.5 ")
 
 
