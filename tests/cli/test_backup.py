@@ -86,3 +86,11 @@ def test_secrets_are_in_a_backup_and_restored_if_a_pass_phrase_is_given(line: Co
     assert "(set)" in line.run("fence", "show", "pdu")
     line.run("fence", "set", "pdu", "--secret-file", f"pin={pin}")
     assert decrypt_secrets(line.world.view.fence_devices["pdu"].record, line.world.secret_keys) == {"pin": "hush"}
+
+
+def test_preview_of_a_restore_knows_systemd_units(line: CommandLine, tmp_path: Path) -> None:
+    line.run("group", "create", "web")
+    line.run("resource", "create", "server", "--group", "web", "--type", "systemd:nginx", "--ignore-agent")
+    line.run("cluster", "backup", "--to", path := str(tmp_path / "b.tar"))
+    problems = json.loads(line.run("cluster", "restore", path, "--preview", "--json"))["problems"]
+    assert [(one["code"], one["severity"]) for one in problems] == [("cluster_node_up", "warning")]

@@ -18,7 +18,10 @@ from in_memory.command_line import CommandLine
 import quorate
 from quorate.api.routes import ROUTES
 from quorate.cli.main import main
+from quorate.control.execution.list_part import ListPart
+from quorate.control.queries.objects import list_resources
 from quorate.model.messages import nodes, resources, status
+from quorate.model.problems import Refused
 
 PROGRAM = ("--type", "generic_application", "command_line=/bin/sleep 9", "user=root")
 MORE_WORDS = {
@@ -201,3 +204,10 @@ def test_two_databases_cannot_have_the_same_data_folder(twins: CommandLine) -> N
     assert "resource db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)
     twins.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
     assert "data_folder_in_use" in twins.run("resource", "set", "wiki/db", "data_folder=", status=2)
+
+
+def test_list_goes_on_after_a_resource_with_its_group(twins: CommandLine) -> None:
+    rest = list_resources(twins.world, ListPart(after="web/server")).resources
+    assert [one.full_name for one in rest] == ["wiki/disk", "wiki/server"]
+    with pytest.raises(Refused, match="several groups"):
+        list_resources(twins.world, ListPart(after="server"))

@@ -125,3 +125,9 @@ def test_file_with_units_starts_and_stops_its_group(line: CommandLine, tmp_path:
     assert re.search(r"state +online +offline", line.run("diff", "-f", str(file), status=7))
     line.run("apply", "-f", str(file), "--wait")
     assert desired() == "offline"
+
+
+def test_apply_that_waits_names_the_group_that_cannot_start(line: CommandLine, tmp_path: Path) -> None:
+    file = tmp_path / "cluster.yaml"
+    file.write_text("groups: {web: {state: online}}")
+    assert "group web " in line.run("apply", "-f", str(file), "--wait", status=1).partition("error:")[2]

@@ -50,8 +50,8 @@ def network_page(network: NetworkView) -> Page:
     """Return the page of one network."""
     facts = (
         ("network", f"{network.name} ({network.id})"),
-        ("state", f"{network.state} ({network.state_value})"),
-        ("role", f"{network.role} ({network.role_value})"),
+        ("state", network.state),
+        ("role", network.role),
         ("subnets", ", ".join(network.prefixes)),
         (
             "metric",
@@ -66,7 +66,7 @@ def interface_page(interface: InterfaceView) -> Page:
     """Return the page of one network interface."""
     facts = (
         ("interface", f"{interface.name} ({interface.id})"),
-        ("state", f"{interface.state} ({interface.state_value})"),
+        ("state", interface.state),
         ("node", interface.node),
         ("network", interface.network),
         ("adapter", f"{interface.adapter or 'unknown'}, {'link' if interface.has_link else 'no link'}"),

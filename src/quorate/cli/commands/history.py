@@ -76,7 +76,7 @@ def _row(change: PastChange) -> tuple[str, ...]:
 @click.argument("job", metavar="JOB")
 @reads
 def list_job_runs(session: Session, job: str) -> None:
-    r"""List the last runs of a Scheduled Job, newest first.
+    r"""List the last runs of a scheduled job, newest first.
 
     \b
     Example:

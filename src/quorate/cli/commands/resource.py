@@ -49,7 +49,7 @@ def resource() -> None:
     "type_name",
     required=True,
     metavar="TYPE",
-    help='Use this resource type, for example "IP Address". `quorate type list` lists all types.',
+    help="Use this resource type, for example ip_address. `quorate type list` lists all types.",
 )
 @click.option(
     "--set",

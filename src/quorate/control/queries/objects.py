@@ -33,6 +33,7 @@ from quorate.core.reasons import cause_sentence, in_words, node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
 from quorate.model.membership import MemberRecord
+from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.workload import Reason, ResourceSpec, should_be_online, shown_state
 from quorate.schema.objects import (
@@ -268,6 +269,11 @@ def list_groups(context: ReadContext, part: ListPart = WHOLE_LIST) -> GroupList:
 def list_resources(context: ReadContext, part: ListPart = WHOLE_LIST) -> ResourceList:
     """Return all resources or a part of them, sorted by name."""
     view = context.view
+    problems = list[Problem]()
+    if part.after and (last := find_resource(view, part.after, problems, "after")):
+        part = replace(part, after=last.id)
+    elif problems and problems[0].code == "name_ambiguous":  # an unknown resource may have been deleted meanwhile
+        raise Refused(problems)
     chosen, total = choose_by_name(
         {resource: view.resource_name(known.record) for resource, known in view.resources.items()}, part
     )

@@ -208,7 +208,7 @@ PROBLEMS: Final[Messages] = {
         remedy="give either a metric or auto_metric=yes; a metric turns auto_metric off",
     ),
     "name_being_published": Message(
-        "the new name is stored (5024); clients can use {names} within a few seconds",
+        "the new name is stored; clients can use {names} within a few seconds",
         cause="The DNS names of the cluster follow its name. Clients that remember the former name cannot use it any "
         "more.",
         remedy="if `quorate status` reports that DNS refuses the new name, allow it on the DNS server",

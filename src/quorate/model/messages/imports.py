@@ -93,7 +93,7 @@ PROBLEMS: Final[Messages] = {
     "import_fence_needs_pacemaker": Message(
         "fence device {name} was not carried over, because {agent} needs more of Pacemaker",
         cause="Pacemaker lets nodes in again after such a fencing (unfencing), or runs other services for the agent.",
-        remedy="use a device that switches the power, a watchdog, or the property reservation of File System",
+        remedy="use a device that switches the power, a watchdog, or the property reservation of file_system",
     ),
     "import_fence_no_power": Message(
         "fence device {name} was not carried over, because {agent} does not switch a machine off",

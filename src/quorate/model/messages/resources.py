@@ -20,7 +20,7 @@ PROBLEMS: Final[Messages] = {
         remedy="set embedded_failure_action to log or none",
     ),
     "checkpoint_exists": Message(
-        "resource {resource} already has the checkpoint {path} (ALREADY_EXISTS, 183)",
+        "resource {resource} already has the checkpoint {path}",
         cause="A file or folder can be a checkpoint of the same resource only once.",
         remedy="to change the encryption of the checkpoint, remove the checkpoint first and add it again",
     ),
@@ -57,7 +57,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use different paths, or only one resource for these files",
     ),
     "checkpoint_unknown": Message(
-        "resource {resource} has no checkpoint {path} (FILE_NOT_FOUND, 2)",
+        "resource {resource} has no checkpoint {path}",
         cause="The path must be written exactly as it was when the checkpoint was added.",
         remedy="the checkpoints of the resource are: {checkpoints}",
     ),
@@ -225,9 +225,9 @@ PROBLEMS: Final[Messages] = {
         remedy="see its state: quorate resource show {resource!q}",
     ),
     "resource_without_runs": Message(
-        "resource {resource} is no Scheduled Job, so it has no runs",
-        cause="Only resources of the type Scheduled Job run at certain times.",
-        remedy="give the name of a Scheduled Job; `quorate resource list` shows the type of each resource",
+        "resource {resource} is not a scheduled job, so it has no runs",
+        cause="Only resources of the type scheduled_job run at certain times.",
+        remedy="give the name of a scheduled job; `quorate resource list` shows the type of each resource",
     ),
     "secret_in_value": Message(
         "{setting} of {name} seems to contain a secret ({secret}), which every viewer can read",

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.adapters import disk_ids
@@ -46,7 +46,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
         users, unchanged = await _read(context.store)
         if wanted == {uuid: user for uuid, user in users.items() if user == resource}:
             return DONE
-        names = await _names(context.store, users)
+        names = await _names(context.store, users, context.view.resource_name)
         others = {uuid: user for uuid, user in users.items() if user != resource and user in names}
         for device, uuid in disks.items():
             if uuid in others:
@@ -68,7 +68,7 @@ async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
     except (OSError, DiskNotResponding):
         return ()  # the check of the storage refuses a disk that cannot be read
     users, _ = await _read(store)
-    name = (await _names(store, users)).get(users.get(uuid, ""))
+    name = (await _names(store, users, lambda spec: spec.name)).get(users.get(uuid, ""))
     return (_taken(device, name),) if name else ()
 
 
@@ -85,13 +85,13 @@ async def _read(store: Store) -> tuple[dict[str, str], Guard]:
     return decode(item.value, DiskClaims, key).users, Unchanged(key, item.mod_revision)
 
 
-async def _names(store: Store, users: Mapping[str, str]) -> dict[str, str]:
+async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[ResourceSpec], str]) -> dict[str, str]:
     """Return the names of the users that still exist, by id. This node's replica could lack a new resource."""
     names = {}
     for user in set(users.values()):
         key = keys.SPEC_RESOURCE + user
         if (item := (await store.read(keys=(key,), timeout_s=STORE_LIMIT_S)).get(key)) is not None:
-            names[user] = decode(item.value, ResourceSpec, key).name
+            names[user] = name_of(decode(item.value, ResourceSpec, key))
     return names
 
 

@@ -33,7 +33,7 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
             "type",
             "Type",
             type_name,
-            hint="such as IP Address, systemd:nginx or ocf:heartbeat:nginx",
+            hint="such as ip_address, systemd:nginx or ocf:heartbeat:nginx",
             suggestions=types,
         ),
         Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT),
