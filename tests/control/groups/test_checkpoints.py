@@ -78,10 +78,10 @@ async def test_checkpoint_cannot_be_added_twice_nor_removed_if_it_does_not_exist
     world: NodeInMemory,
 ) -> None:
     await add(world)
-    with pytest.raises(Refused, match="ALREADY_EXISTS") as caught:
+    with pytest.raises(Refused, match="already has the checkpoint") as caught:
         await add(world, secret=True)
     assert codes(caught) == {"checkpoint_exists"}
-    with pytest.raises(Refused, match="FILE_NOT_FOUND") as caught:
+    with pytest.raises(Refused, match="has no checkpoint") as caught:
         await remove(world, "/srv/other")
     assert codes(caught) == {"checkpoint_unknown"}
     await remove(world)
