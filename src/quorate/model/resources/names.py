@@ -1,4 +1,4 @@
-"""The name of a resource is unique only in its group. Elsewhere, `web/address` names the resource (decision 0240)."""
+"""The name of a resource is unique only in its group. Elsewhere, `web/address` names the resource (decision 0245)."""
 
 from __future__ import annotations
 
