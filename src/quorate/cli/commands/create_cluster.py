@@ -214,8 +214,11 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     proposal = propose(options.name, measured, options.networks, options.client_networks)
     if problems := option_problems(options, [node.name for node in proposal.nodes]):
         raise Refused(problems)
-    for problem in found:
-        print_problem(problem)
+    for code in dict.fromkeys(one.code for one in found):
+        first, *others = (one for one in found if one.code == code)
+        print_problem(first)
+        if others:
+            say_step(f"  ({counted(len(others), 'more warning')} of this kind; quorate validate shows all)")
     nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)
     say_step("")
     say_step(f"{counted(len(proposal.nodes), 'node')}: {', '.join(nodes)}")

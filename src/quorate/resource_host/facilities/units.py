@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -27,6 +28,7 @@ from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_
 from quorate.model.resources.unit_forms import UnitForm
 from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.resource_host.facilities.unit_stop import stop_completely
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
@@ -39,6 +41,8 @@ SETTLING_CHECK_S: Final = 0.005
 SETTLING_S: Final = 0.5
 CLEAN_UP_LIMIT_S: Final = 5.0
 """How long systemd may clean up after the main process of a unit has crashed, in seconds. Then the unit has failed."""
+JOURNAL_LIMIT_S: Final = 1.0
+"""The longest wait for the journal after a failed start. A restart or failover waits as long."""
 
 
 class HostedUnits(Units):
@@ -84,6 +88,7 @@ class HostedUnits(Units):
         self._held[unit], self._members[unit] = holding, form.members
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired in the meantime")
+        began_s = time.time()  # noqa: TID251 - the journal has wall times
         try:
             if form.needs_stop:
                 write_stop_list(unit, form.members)
@@ -95,7 +100,7 @@ class HostedUnits(Units):
             status = await self._status(unit)
             await self.kill(unit)
             why = _ending(status) if status.result != "success" else str(problem)
-            raise UnitFailed(f"systemd cannot start {unit}: {why}; see journalctl -u {unit}") from problem
+            raise UnitFailed(f"systemd cannot start {unit}: {why}{await _last_words(unit, began_s)}") from problem
         status = await self._status(unit)
         if not status.runs or status.control_group != holding.control_group:
             await self.kill(unit)
@@ -199,6 +204,16 @@ class HostedUnits(Units):
                 others_run = not before.main_pid and _processes_of(status)
                 if not status.runs or status.main_pid != before.main_pid or others_run:
                     return status
+
+
+async def _last_words(unit: str, since_s: float) -> str:
+    """Return the last lines that the programs of a unit have printed since a wall time, as the end of a sentence."""
+    words = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
+    with contextlib.suppress(OSError):
+        ended = await ChildProgram(words, limit_s=JOURNAL_LIMIT_S, most_bytes=400, keeps_end=True).run()
+        if lines := ended.output.decode(errors="replace").splitlines():
+            return f"; it printed: {' / '.join(lines)}"
+    return ""
 
 
 def _thaw_if_empty(control_group: str) -> None:
