@@ -149,7 +149,7 @@ class Bench:
 
         found = []
         for _ in range(self.runs):
-            for verb in ("offline", "online"):  # resets the failure counts
+            for verb in ("stop", "start"):  # resets the failure counts
                 self.scenario.cli(1, "group", verb, GROUP, "--wait")
             time.sleep(0.7)
             found.append(self.probe(act))

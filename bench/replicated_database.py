@@ -161,7 +161,7 @@ class Quorate(Database):
     @override
     def _forget_failures(self) -> None:
         """Reset the count of restarts. The restart policy delays the second restart by 0.5 s, and later ones more."""
-        for verb in ("offline", "online"):
+        for verb in ("stop", "start"):
             self._scenario.cli(1, "group", verb, "db", "--wait")
 
     @override

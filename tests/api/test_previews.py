@@ -176,7 +176,7 @@ async def test_cluster_status_warns_if_a_group_has_no_failover_target(world: Nod
     for node in ("node2", "node3"):
         await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))  # type: ignore[misc]
     told = [p.what for p in cluster_status(world).problems if p.code == "no_failover_target"]
-    assert told == ["if node1 fails, no node can run these groups: web"]
+    assert told == ["if node1 fails, no other node can run web"]
     loss = (await foreseeing.forecast(world)).losses[0]
     assert [one.group for one in loss.unserved] == ["web"]
     assert {"node2 is paused", "node3 is paused"} <= set(loss.unserved[0].why)
@@ -186,10 +186,7 @@ async def test_explanations_of_nodes_and_resources_name_groups_and_causes(world:
     node = explain_node_view(world, "node1")
     assert [(h.group, h.state) for h in node.hosts] == [("web", "online")]
     assert explain_node_view(world, "node2").elsewhere[0].group == "web"
-    assert (
-        explain_resource_view(world, "site").why_so[0]
-        == "the desired state is online, requested for the whole group web"
-    )
+    assert explain_resource_view(world, "site").headline == "site of group web runs on node1."
     for explain in (explain_node_view, explain_resource_view):
         with pytest.raises(Refused, match="nothing"):
             explain(world, "nothing")

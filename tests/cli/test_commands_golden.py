@@ -37,19 +37,22 @@ def make_web(line: CommandLine) -> None:
 def test_status_of_a_new_cluster_shows_votes_timings_and_nodes(line: CommandLine) -> None:
     assert line.run("status") == golden(
         """
-        cluster      alpha (3b6bb8b8-0000-4000-8000-000000000001)
-        coordinator  node1, epoch 1
-        database     3 of 3 voters up, 2 needed; 1 more voter may fail; votes are dynamic
-        takeover     843 ms, plus the start of the resources (profile fast)
-        heartbeats   every 50 ms; a node is suspected after 150 ms without heartbeats
-        lease        550 ms
-        as of        revision 2, 250 ms old, from node1
+        Cluster alpha has no problems: 3 of 3 nodes up, no groups yet.
 
         Nodes
           NUMBER  NODE   STATE  ROLE                GROUPS  ADDRESSES
           1       node1  up     coordinator, voter  -       127.0.1.1, 127.0.2.1
           2       node2  up     voter               -       127.0.1.2, 127.0.2.2
           3       node3  up     voter               -       127.0.1.3, 127.0.2.3
+
+        Cluster
+          id           3b6bb8b8-0000-4000-8000-000000000001
+          coordinator  node1, epoch 1
+          quorum       3 of 3 voters up, 2 needed; 1 may fail
+          takeover     843 ms, plus the start of the resources (profile fast)
+          heartbeats   every 50 ms; a node is suspected after 150 ms without heartbeats
+          lease        550 ms
+          as of        revision 2, 250 ms old, from node1
         """
     )
 
@@ -128,22 +131,14 @@ def test_explain_shows_why_a_group_is_on_its_node_and_how_to_start_it(line: Comm
     shown = line.run("explain", "group", "web")
     assert shown == golden(
         """
-        group web is offline on node1
-
-        Why on this node
-          - the group is on node1 because the group is new
-
-        Why it does not run
-          - the desired state of the group is offline
+        web does not run, because it was stopped, or has never been started.
 
         What would help
-          - quorate group start 'web'
+          - quorate group start web
 
-        Nodes
-          NODE   NOW    RANK  WHY
-          node1  owner  1     node1 is the only node that can own the group
-          node2  -      -     node2 is paused
-          node3  -      -     node3 is not a possible owner of resource site
+        Nodes that cannot run it
+          - node2 is paused
+          - node3 is not a possible owner of resource site
         """
     )
 

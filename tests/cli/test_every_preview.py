@@ -151,7 +151,7 @@ async def arrange(world: NodeInMemory) -> None:
     signed_in = SignedIn(name="ann", role="viewer", began_s=1.0, until_s=2e9)
     await world.put((f"{keys.SESSION}5e55", signed_in))
     await world.put((f"{keys.DRILL}d", Drill(id="d", kind="drain", node=2, requested_s=1.0)))
-    incident = Incident(id="55", cause="node_lost", node=2, sentence="node2 failed", began_s=1.0, duration_ms=900)
+    incident = Incident(id="55", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=900)
     await world.put((f"{keys.INCIDENT}55", incident))
     await world.put((f"{keys.SPEC_TYPE}own", RegisteredType(name="own", code="")))
     for group, node in (("web", 1), ("idle", 1), ("spare", 2), ("far", 3)):

@@ -43,8 +43,8 @@ QUERIES: Final = {
     "console": ("", "/sign-in?code="),
     "drill list": ("", "succeeded"),
     "explain group": ("web", "node1"),
-    "explain node": ("node1", "the node is the coordinator of the cluster"),
-    "explain resource": ("site", "restarts left on this node"),
+    "explain node": ("node1", "it is the coordinator of the cluster"),
+    "explain resource": ("site", "it is restarted on its node"),
     "fault-domain list": ("", "berlin"),
     "fence list": ("", "off node3: succeeded"),
     "fence show": ("pdu", "plug 7"),
@@ -106,7 +106,9 @@ def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) ->
     for change in CHANGES:
         line.run(*shlex.split(change))
     call = FenceAttempt(at="2027-01-15T08:00:00Z", device="pdu", action="off", succeeded=True, duration_ms=9, by=1)
-    incident = Incident(id="7", cause="node_lost", node=2, sentence="node2 failed: power", began_s=1.0, duration_ms=9)
+    incident = Incident(
+        id="7", cause="node_lost", nodes=(2,), sentence="node2 failed: power", began_s=1.0, duration_ms=9
+    )
     line.do(world.put((keys.fencing(3), FenceHistory(attempts=(call,))), (f"{keys.INCIDENT}7", incident)))
     line.do(world.assign("web", 1))
     line.do(world.report_desired_states("web"))

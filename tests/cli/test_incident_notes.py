@@ -11,7 +11,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.incident import Incident, IncidentNote
 
-FIRST = Incident(id="55", cause="node_lost", node=2, sentence="node2 failed", began_s=1.0, duration_ms=900)
+FIRST = Incident(id="55", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=900)
 NEWEST = replace(FIRST, id="140", sentence="node3 failed")
 
 

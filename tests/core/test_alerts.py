@@ -95,7 +95,7 @@ def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> No
     cluster = Cluster(old, new)
     lost = IncidentGroup(id="g", name="web", former=1, owner=0, outcome="on_hold")
     incident = Incident(
-        id="7", cause="node_lost", node=1, sentence="n1 failed", began_s=400.0, duration_ms=9, groups=(lost,)
+        id="7", cause="node_lost", nodes=(1,), sentence="n1 failed", began_s=400.0, duration_ms=9, groups=(lost,)
     )
     cluster.view.incidents["7"] = Known(incident, 1)
     (alert,) = cluster.at(600.0)
@@ -109,7 +109,7 @@ def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> No
 def test_failure_that_a_drill_has_caused_is_told_as_a_drill() -> None:
     cluster = Cluster()
     for own, node in (("7", 1), ("8", 2)):
-        incident = Incident(id=own, cause="node_lost", node=node, sentence="it failed", began_s=50.0, duration_ms=9)
+        incident = Incident(id=own, cause="node_lost", nodes=(node,), sentence="it failed", began_s=50.0, duration_ms=9)
         cluster.view.incidents[own] = Known(incident, 1)
     cluster.view.drills["d"] = Known(
         Drill(id="d", kind="kill", node=2, requested_s=49.0, began_s=49.0, ended_s=70.0), 1

@@ -11,6 +11,7 @@ from decisions.small_cluster import START_WALL_S, SmallCluster
 from decisions.written_fields import seconds, written_fields
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.group_state import state_of
+from quorate.control.execution.read_context import utc_text
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, maintenance
 from quorate.control.groups import move as moving
@@ -72,7 +73,7 @@ class GroupStage(Stage):
 
     # ---------------------------------------------------------------- given
 
-    def node(self, name: str, rest: str = "") -> Iterable[str]:
+    def new_node(self, name: str, rest: str = "") -> Iterable[str]:
         fields = written_fields(NODE, rest)
         number = int(name.removeprefix("n"))
         self.cluster.put(f"{keys.SPEC_NODE}{number}", NodeSpec(node=number, name=name, **fields))  # type: ignore[arg-type]
@@ -81,7 +82,7 @@ class GroupStage(Stage):
 
     def nodes(self, count: str) -> Iterable[str]:
         for number in range(1, int(count) + 1):
-            self.node(f"n{number}")
+            self.new_node(f"n{number}")
         return ()
 
     def cluster_set(self, rest: str) -> Iterable[str]:
@@ -91,7 +92,10 @@ class GroupStage(Stage):
         return self.settle()
 
     def group(self, name: str, rest: str = "") -> Iterable[str]:
-        """`on NODE` names the first owner. `offline` leaves the group offline. Properties are NAME=VALUE."""
+        """`on NODE` names the first owner. `offline` leaves the group offline. Properties are NAME=VALUE.
+
+        `with A,B` names the resources, of which each depends on the one before.
+        """
         on = re.search(r"\bon (\w+)", rest)
         preferred = re.search(r"\bpreferred_owners=(\S+)", rest)
         fields = written_fields(GROUP, re.sub(r"\bpreferred_owners=\S+", "", rest))
@@ -110,8 +114,12 @@ class GroupStage(Stage):
                 group=name, owner=number, incarnation=incarnation, number=1, cause="created", at_s=self.cluster.wall_s()
             )
             self.cluster.put(keys.ASSIGNMENT + name, made)
-        self.resource(f"{name}-r", name)
-        list(self.settle())
+        named = re.search(r"\bwith (\S+)", rest)
+        members = named.group(1).split(",") if named else [f"{name}-r"]
+        for before, member in zip(["", *members], members, strict=False):
+            spec = ResourceSpec(id=member, name=member, type="t", group=name, depends_on=((before,),) if before else ())
+            self.cluster.put(keys.SPEC_RESOURCE + member, spec)
+        self.settle()
         if not re.search(r"\boffline\b", rest):
             found = self._asked(lambda view, change_context: groups.group_online(view, name, change_context))
             return [line for line in found if not (on and line == f"{name}: online on {on.group(1)}")]
@@ -223,7 +231,7 @@ class GroupStage(Stage):
         while (due := self.cluster.due_s()) is not None and due <= end:
             self.cluster.now = due
             found += [f"after {_time(due - began)}: {line}" for line in self.settle()]
-        self.cluster.now = end
+        self.cluster.now = max(end, self.cluster.now)
         return [*found, *self.settle()]
 
     def clocks_set_back(self, amount: str, unit: str) -> Iterable[str]:
@@ -339,7 +347,15 @@ class GroupStage(Stage):
     def _change_context(self, own_id: str = "") -> ChangeContext:
         self._count += 1
         made_id, audit_id = own_id or f"request-{self._count}", f"{self._count:026}"
-        return ChangeContext("ann", "work", "", self.cluster.wall_s(), made_id, audit_id, types=Undemanding())
+        return ChangeContext(
+            "ann",
+            "work",
+            utc_text(self.cluster.wall_s()),
+            self.cluster.wall_s(),
+            made_id,
+            audit_id,
+            types=Undemanding(),
+        )
 
     def _command(self, command: Command, own_id: str = "") -> list[str]:
         change_context = self._change_context(own_id)
@@ -396,8 +412,8 @@ class GroupStage(Stage):
     verbs: ClassVar[tuple[Verb, ...]] = (
         Verb("{kind} {name} is put {state} maintenance", maintain),
         Verb("{count} nodes", nodes),
-        Verb("node {name}", node),
-        Verb("node {name} {rest...}", node),
+        Verb("node {name}", new_node),
+        Verb("node {name} {rest...}", new_node),
         Verb("the cluster has {rest...}", cluster_set),
         Verb("group {name}", group),
         Verb("group {name} {rest...}", group),

@@ -7,6 +7,8 @@ The folder of a transcript names its stage. A transcript has these lines:
     given <what>              sent to the stage; usually without an outcome
     when <what>               sent to the stage
     then <outcome>            one outcome a line; --rewrite-decisions writes them, and people review the difference
+    $ <command>               sent to the stage
+      | <output>              the complete output of the command, written in the same way
 
 A stage is a class with a list of `Verb`s, each with a pattern and a method. The first pattern that matches all of
 <what> decides. Its method is called with the words that were found, and returns the outcomes.
@@ -79,14 +81,14 @@ def replay(text: str, stage: Stage) -> str:
     for number, line in enumerate(text.splitlines(), 1):
         head, _, rest = line.partition(" ")
         match head:
-            case "then":
+            case "then" | "" if line:
                 continue
-            case "given" | "when":
+            case "given" | "when" | "$":
                 try:
                     outcomes = stage.play(rest)
                 except BadTranscript as fault:
                     raise BadTranscript(f"line {number}: {fault}") from None
-                written += [line, *(f"then {outcome}" for outcome in outcomes)]
+                written += [line, *(f"  | {one}".rstrip() if head == "$" else f"then {one}" for one in outcomes)]
             case "#" | "covers" | "":
                 written.append(line)
             case _:

@@ -7,7 +7,7 @@ coordinator.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
@@ -36,7 +36,15 @@ class SmallCluster:
         """Resources that reach this state instead of online, by resource and node. Node 0 means every node."""
         self.slow: set[str] = set()
         """Resources that stop slowly."""
+        self.stuck: set[str] = set()
+        """Resources that do not stop."""
         self.flags: dict[str, ResourceFlags] = {}
+        self.errors: dict[str, str] = {}
+        """What the resources in `failing` and `stuck` report, if it matters."""
+        self.host_reports: list[tuple[float, int, str, ResourceState]] = []
+        """Every state that a resource host has reported: wall time, node, resource and state."""
+        self.watch: Callable[[Collection[str]], None] | None = None
+        """Is called with the keys of each change."""
         self._revisions: dict[str, int] = {}
         self._revision = 1
         self._epoch = 0
@@ -83,6 +91,8 @@ class SmallCluster:
             if value is None:
                 del self._revisions[key]
         self.view.apply(Position(1, self._revision), changes)
+        if self.watch is not None:
+            self.watch([key for key, _ in content])
 
     # ---------------------------------------------------------------- nodes
 
@@ -104,8 +114,9 @@ class SmallCluster:
         return f"{node}.{self._lives.get(node, 0)}"
 
     def _member(self, node: int, state: str, proof: str = "") -> None:
-        incarnation = self.incarnation(node)
-        record = MemberRecord(node=node, state=state, incarnation=incarnation, proof=proof)  # type: ignore[arg-type]
+        incarnation, known = self.incarnation(node), self.view.authority.members.get(node)
+        at_s = known.record.at_s if known is not None and known.record.state == state == "down" else self.wall_s()
+        record = MemberRecord(node=node, state=state, incarnation=incarnation, proof=proof, at_s=at_s)  # type: ignore[arg-type]
         self.put(keys.member(node), record)
 
     def _lead(self) -> None:
@@ -140,21 +151,25 @@ class SmallCluster:
         for group in sorted(self.view.groups, key=lambda g: (-self.view.groups[g].record.priority, g)):
             for output in group_owner.run(group, self.now, self.incarnation(node), order, lease_valid=True, up=True):
                 if isinstance(output, HostCommand):
-                    self._obey(node, group_owner, group, output.command)
-                    busy = True
+                    self._obey(node, group, output.command)
+                    busy = busy or not isinstance(output.command, Respecify)
         request = group_owner.report_facts(math.inf)  # without pauses
         if request is not None:
             self.commit(request.guards, request.writes)
         return busy
 
-    def _obey(self, node: int, group_owner: GroupOwner, group: str, command: Command) -> None:
+    def _obey(self, node: int, group: str, command: Command) -> None:
         match command:
             case BringOnline(spec=spec):
                 state = self.failing.get((spec.id, node)) or self.failing.get((spec.id, 0)) or "online"
-                detail = "" if state == "online" else "it does not start"
-                group_owner.host_state(group, spec.id, state, detail, self.flags.get(spec.id, NO_FLAGS))
+                detail = "" if state == "online" else self.errors.get(spec.id, "it does not start")
+                self._host_reports(node, group, spec.id, state, detail, self.flags.get(spec.id, NO_FLAGS))
+            case TakeOffline(resource=resource) | End(resource=resource) if resource in self.stuck:
+                self._host_reports(node, group, resource, "unable_to_stop", self.errors[resource], NO_FLAGS)
             case TakeOffline(resource=resource) | End(resource=resource):
-                group_owner.host_state(group, resource, "stopping" if resource in self.slow else "offline", "")
+                self._host_reports(
+                    node, group, resource, "stopping" if resource in self.slow else "offline", "", NO_FLAGS
+                )
             case Respecify():
                 return
 
@@ -162,7 +177,13 @@ class SmallCluster:
         """Let the host of a running resource report this state."""
         group = self.view.resources[resource].record.group
         owner = self.view.assignments[group].record.owner
-        self._group_owners[owner].host_state(group, resource, state, detail, self.flags.get(resource, NO_FLAGS))
+        self._host_reports(owner, group, resource, state, detail, self.flags.get(resource, NO_FLAGS))
+
+    def _host_reports(
+        self, node: int, group: str, own: str, state: ResourceState, detail: str, flags: ResourceFlags
+    ) -> None:
+        self.host_reports.append((self.wall_s(), node, own, state))
+        self._group_owners[node].host_state(group, own, state, detail, flags)
 
     def due_s(self) -> float | None:
         """Return the next time at which something is due, on the clock of `now`."""

@@ -8,10 +8,16 @@ import pytest
 
 from decisions.group_stage import GroupStage
 from decisions.handler_stage import HandlerStage
+from decisions.reader_stage import ReaderStage
 from decisions.replay import FOLDER, BadTranscript, Stage, covered, replay
 from decisions.resource_stage import ResourceStage
 
-STAGES: dict[str, type[Stage]] = {"groups": GroupStage, "handlers": HandlerStage, "resources": ResourceStage}
+STAGES: dict[str, type[Stage]] = {
+    "groups": GroupStage,
+    "handlers": HandlerStage,
+    "outputs": ReaderStage,
+    "resources": ResourceStage,
+}
 """The stage of each folder."""
 
 

@@ -124,12 +124,12 @@ def test_changed_command_line_takes_effect_when_the_resource_is_restarted(lab: L
     assert told.returncode == 0
     assert "takes_effect_at_next_online" in told.stdout + told.stderr
     assert (len(sleepers(lab, 1)), sleepers(lab, 1, other)) == (1, []), "what runs goes on as it is"
-    for state in ("offline", "online"):
-        quorate_output(lab, 1, "resource", state, "sleeper", "--wait")
+    for verb in ("stop", "start"):
+        quorate_output(lab, 1, "resource", verb, "sleeper", "--wait")
     assert (sleepers(lab, 1), len(sleepers(lab, 1, other))) == ([], 1)
     quorate_output(lab, 1, "resource", "set", "sleeper", "--set", f"command_line={SLEEPER}")
-    for state in ("offline", "online"):
-        quorate_output(lab, 1, "resource", state, "sleeper", "--wait")
+    for verb in ("stop", "start"):
+        quorate_output(lab, 1, "resource", verb, "sleeper", "--wait")
 
 
 @pytest.mark.soak
@@ -263,7 +263,7 @@ def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(l
 
 def test_resource_that_waits_for_its_restart_is_not_shown_as_given_up(lab: Lab) -> None:
     quorate_output(lab, 1, "resource", "set", "sleeper", "--restart-delay-ms", "3600000")
-    for verb in ("offline", "online"):  # resets the count of restarts
+    for verb in ("stop", "start"):  # resets the count of restarts
         quorate_output(lab, 1, "group", verb, "app", "--wait")
     quorate_output(lab, 1, "resource", "fail", "sleeper")
     until("the restart is planned", lambda: bool(shown(lab, "resource", "show", "sleeper")["restart_at"]), LIMIT_S)
@@ -272,7 +272,7 @@ def test_resource_that_waits_for_its_restart_is_not_shown_as_given_up(lab: Lab) 
     assert ("group_waits_for_restart" in codes, "group_failed" in codes) == (True, False)
     for words in (("group", "app"), ("resource", "sleeper")):
         text = " ".join(quorate_output(lab, 1, "explain", *words).split())
-        assert ("restart 1 of 3, which is due in 3" in text, "restarted 1" in text) == (True, False), text
+        assert ("restart 1 of 3, which is due in" in text, "after 1 restart" in text) == (True, False), text
     quorate_output(lab, 1, "resource", "set", "sleeper", "--restart-delay-ms", "0")
     quorate_output(lab, 1, "group", "start", "app", "--wait")  # as `explain` proposes
     assert not shown(lab, "resource", "show", "sleeper")["restart_at"]

@@ -66,9 +66,9 @@ def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster:
         assert cluster.owners_since(began_s) == [taker], "once only"
         assert cluster.states(taker)[PREFERRED_NODE] == "down"
         check_published_times(cluster, began_s, is_off_s)
-        reasons = str(cluster.read_json(taker, "explain", "group", GROUP)["why_here"])
-        assert f"on {taker} because the former owner failed" in reasons
-        assert f"{PREFERRED_NODE} is down" in reasons
+        explained = cluster.read_json(taker, "explain", "group", GROUP)
+        assert str(explained["headline"]).startswith(f"{GROUP} runs on {taker}, because {PREFERRED_NODE} failed ")
+        assert f"{PREFERRED_NODE} is down" in str(explained["nodes"])
         lost = cluster.read_json(taker, "incident", "show")
         assert str(lost["sentence"]).startswith(f"{PREFERRED_NODE} failed (")
         assert f"group {GROUP} is online on {taker}, " in str(lost["sentence"])

@@ -58,7 +58,7 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
         assert "10.77.9.100" not in cluster.execute(PREFERRED_NODE, "ip", "address")
         shown = states(cluster, PREFERRED_NODE)
         assert (shown[GROUP], shown["echo"], shown["strict"]) == ("suspended", "suspended", "offline")
-        assert "the group is suspended" in cluster.scenario.cli(PREFERRED_NODE, "explain", "group", GROUP)
+        assert f"{GROUP} is suspended" in cluster.scenario.cli(PREFERRED_NODE, "explain", "group", GROUP)
         cluster.lab.heal()
         assert answer() == "during"
         cluster.until_answering(PREFERRED_NODE)

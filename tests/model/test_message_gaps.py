@@ -17,5 +17,5 @@ from quorate.model.problems import error
     ],
 )
 def test_a_cause_has_no_codes_of_python_and_no_second_full_stop(cause: object, shown: str) -> None:
-    found = error("group_failed", group="g", why=f": {cause}", retry=". The next try is at 8")
-    assert found.what.endswith(f"has failed: {shown}. The next try is at 8")
+    found = error("resource_failed_not_critical", resource="r", detail=cause)
+    assert f"has no restarts left: {shown}. It is not critical" in found.what

@@ -13,5 +13,7 @@ from quorate.schema.incidents import IncidentLine
 )
 def test_reason_of_a_failure_is_no_part_of_headline_or_outcome(reason: str) -> None:
     sentence = f"resource db failed ({reason}) on n3; group db is online on n1"
-    line = IncidentLine(id="1", at="", cause="", node="n3", duration_ms=1, groups=1, sentence=sentence)
+    line = IncidentLine(
+        id="1", at="", cause="", nodes=("n3",), duration_ms=1, has_recovered=True, groups=1, sentence=sentence
+    )
     assert (headline(line), outcome(line)) == ("resource db failed on n3", "group db is online on n1")

@@ -66,7 +66,7 @@ def test_majority_returns_when_the_voters_that_the_status_names_are_started() ->
         world.run(world.now + 3.0)
         world.nodes[node].power_off()
     world.run(world.now + 3.0)
-    assert look.remedies()["store_without_majority"].startswith("start nodes node2, node3; ")
+    assert look.remedies()["store_without_majority"].startswith("start nodes node2 and node3; ")
     for node in (2, 3):
         world.nodes[node].power_on()
     world.run(world.now + 10.0)

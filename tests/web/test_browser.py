@@ -97,7 +97,7 @@ async def address(tmp_path: Path) -> AsyncIterator[tuple[NodeInMemory, str]]:
         why = "no node can run it: node1 is down; node2 is not a possible owner of its resource site"
         affected = IncidentGroup(id="g", name="web", former=1, owner=0, outcome="offline", why=why)
         incident = Incident(
-            id="7", cause="node_lost", node=2, sentence=f"node2 failed (power); offline: web, because {why}",
+            id="7", cause="node_lost", nodes=(2,), sentence=f"node2 failed (power); offline: web, because {why}",
             began_s=world.wall_time_s() - 60, duration_ms=900, groups=(affected,),
         )  # fmt: skip
         await world.put((f"{keys.INCIDENT}7", incident))

@@ -80,7 +80,7 @@ async def test_pages_show_availability_drills_and_alerts(browser: Browser) -> No
     await browser.sign_in("ann")
     for path in ("/availability", "/groups/web"):
         page = (await browser.http.get(path)).text
-        assert "99.9 %" in page, path
+        assert "99.90 %" in page, path
         assert "90.0 s (2 times, at most 60.0 s)" in page, path
     month = re.search(
         r'href="(/availability\?month=2026-12)">December 2026</a>', (await browser.http.get("/availability")).text
@@ -165,7 +165,9 @@ async def test_page_of_a_change_shows_how_long_each_group_was_away(browser: Brow
 
 
 async def test_note_about_an_incident_is_added_on_its_page_and_a_refused_one_is_kept(browser: Browser) -> None:
-    incident = Incident(id="7", cause="node_lost", node=2, sentence="node2 failed: power", began_s=1.0, duration_ms=900)
+    incident = Incident(
+        id="7", cause="node_lost", nodes=(2,), sentence="node2 failed: power", began_s=1.0, duration_ms=900
+    )
     await browser.world.put((f"{keys.INCIDENT}7", incident))
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
@@ -190,7 +192,9 @@ async def test_note_about_an_incident_is_added_on_its_page_and_a_refused_one_is_
 
 
 async def test_viewer_reads_notes_and_cannot_write_them(browser: Browser) -> None:
-    incident = Incident(id="7", cause="node_lost", node=2, sentence="node2 failed: power", began_s=1.0, duration_ms=900)
+    incident = Incident(
+        id="7", cause="node_lost", nodes=(2,), sentence="node2 failed: power", began_s=1.0, duration_ms=900
+    )
     await browser.world.put((f"{keys.INCIDENT}7", incident))
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
@@ -379,7 +383,7 @@ async def test_page_of_an_incident_draws_the_phases_of_each_group_to_scale(brows
     web = IncidentGroup(
         id=browser.world.group_id("web"), name="web", former=2, owner=1, outcome="online", durations=phases
     )
-    incident = Incident(id="7", cause="node_lost", node=2, sentence="node2 failed", began_s=1.0, duration_ms=2100)
+    incident = Incident(id="7", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=2100)
     await browser.world.put((f"{keys.INCIDENT}7", replace(incident, groups=(web,))))
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")

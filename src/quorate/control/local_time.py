@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta, tzinfo
+from functools import partial
 from types import MappingProxyType
 from typing import Final
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
@@ -37,7 +38,22 @@ def decision_time_at(
     zone = zone_of(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
-    return DecisionTime(wall_s, local.hour, wall_s + left.total_seconds(), up_since_s, joining_since_s)
+    when = partial(time_words, view, wall_s)
+    return DecisionTime(wall_s, local.hour, wall_s + left.total_seconds(), up_since_s, joining_since_s, when=when)
+
+
+def time_words(view: ClusterView, wall_s: float, at_s: float) -> str:
+    """Return a time in the cluster's time zone as the end of a sentence, such as " at 22:07" or " on 3 May at 22:07".
+
+    A time after `wall_s` has seconds, because people wait for it. The time 0.0 is unknown, and has no words.
+    """
+    if not at_s:
+        return ""
+    zone = zone_of(view.cluster_spec.time_zone)
+    at, now = (datetime.fromtimestamp(one, UTC).astimezone(zone) for one in (at_s, wall_s))
+    year = f" {at.year}" if at.year != now.year else ""
+    day = f" on {at.day} {at:%b}{year}" if at.date() != now.date() else ""
+    return f"{day} at {at:%H:%M:%S}" if at_s > wall_s else f"{day} at {at:%H:%M}"
 
 
 def month_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:

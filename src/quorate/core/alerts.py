@@ -98,7 +98,7 @@ def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
 
 def _belongs_to_drill(view: ClusterView, incident: Incident) -> bool:
     """Return True if somebody has caused the failure on purpose."""
-    drills = (known.record for known in view.drills.values() if known.record.node == incident.node)
+    drills = (known.record for known in view.drills.values() if known.record.node in incident.nodes)
     return any(
         drill.began_s and drill.began_s - CLOCK_DIFFERENCE_S <= incident.began_s <= (drill.ended_s or incident.began_s)
         for drill in drills
@@ -111,11 +111,10 @@ def id_of_incident(incident: str) -> str:
 
 
 def _incident_alert(incident: Incident, *, is_drill: bool) -> Alert:
-    all_online = all(group.outcome == "online" for group in incident.groups)
     return Alert(
         id=id_of_incident(incident.id),
         kind=INCIDENT,
-        severity="warning" if all_online or is_drill else "error",
+        severity="warning" if incident.has_recovered or is_drill else "error",
         subject=f"incident.{incident.id}",
         what=f"drill: {incident.sentence}" if is_drill else incident.sentence,
         next_step=f"see what happened: quorate incident show {incident.id}",

@@ -6,7 +6,7 @@ Delays, windows and periods that administrators set depend on the wall clock. Au
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue, MutableState
@@ -35,6 +35,10 @@ class FutureTimes(MutableState):
         return met_s
 
 
+def _no_words(_at_s: float) -> str:
+    return ""
+
+
 class DecisionTime(LocalValue):
     """Holds the wall time of one decision, the hour of the cluster's day, and when the next hour begins."""
 
@@ -47,6 +51,8 @@ class DecisionTime(LocalValue):
     """For each node: the wall time since when the deciding node has seen it ask to be admitted."""
     future_times: FutureTimes | None = None
     """None in explanations and forecasts, which take all recorded times as they are."""
+    when: Callable[[float], str] = _no_words
+    """Returns a wall time as the end of a sentence, such as " at 22:07". Empty if the time is not known."""
 
     def as_past(self, at_s: float) -> float:
         """Return the wall time from which a wait after the recorded time `at_s` counts."""

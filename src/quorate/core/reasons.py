@@ -6,19 +6,35 @@ not know, the code itself is shown.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model.messages.message import filled, with_kind
 from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS
 from quorate.model.resources.workload import Reason, ResourceState, shown_state
-from quorate.model.shown_text import in_state, readable
+from quorate.model.shown_text import counted, in_state, readable
 
 NameOf = Callable[[int], str]
 """A function that returns the name of a node for its number."""
 
 
-def sentence(reason: Reason, name_of: NameOf) -> str:
+_PAST: Final = {
+    "is": "was",
+    "are": "were",
+    "has": "had",
+    "have": "had",
+    "can": "could",
+    "cannot": "could not",
+    "does": "did",
+    "goes": "went",
+    "needs": "needed",
+}
+"""The verbs of the reasons that assignments keep, in the past tense."""
+
+
+def sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
     """Return a reason as text for people, without capital letter and full stop."""
     message = REASONS.get(reason.code)
     if message is None:
@@ -29,11 +45,15 @@ def sentence(reason: Reason, name_of: NameOf) -> str:
         "subject": reason.subject or "somebody",
         "detail": reason.detail or "no detail",
         "proof": proof_sentence(reason.detail),
-        "to": f" to {with_kind(name_of(reason.node))}" if reason.node else "",
+        "to": f" to {name_of(reason.node)}" if reason.node else "",
         "place": f", or its {readable(reason.detail)}," if reason.detail not in {"", "node"} else "",
         "because": f": {reason.detail}" if reason.detail else "",
+        "others": counted(int(reason.detail), "other group") if reason.detail.isdecimal() else "other groups",
+        "best": name_of(int(reason.detail)) if reason.detail.isdecimal() else "the best node",
+        "where": f"the {readable(reason.subject)} of " if reason.subject not in {"", "node"} else "",
     }
-    return filled(message.text, values)
+    text = re.sub(r"\w+", lambda word: _PAST.get(word[0], word[0]), message.text) if past else message.text
+    return filled(text, values)
 
 
 def state_words(state: ResourceState) -> str:
@@ -55,9 +75,14 @@ def proof_sentence(proof: str) -> str:
 
 
 def node_name(view: ClusterView, node: int) -> str:
-    """Return the name of a node, or its number if it has no name."""
-    known = view.nodes.get(node)
-    return known.record.name if known else f"node {node}"
+    """Return the name of a node, also of an evicted one. Return its number if it has no name."""
+    if (known := view.nodes.get(node)) is not None:
+        return known.record.name
+    if (evicted := view.evicted.get(node)) is None:
+        return f"node {node}"
+    name = evicted.record.name
+    is_taken = any(one.record.name.casefold() == name.casefold() for one in view.nodes.values())
+    return f"{name} (evicted)" if is_taken else name
 
 
 def node_title(view: ClusterView, node: int) -> str:
@@ -68,3 +93,8 @@ def node_title(view: ClusterView, node: int) -> str:
 def in_words(view: ClusterView, reason: Reason) -> str:
     """Return a reason as text for people, with the node names from `view`."""
     return sentence(reason, lambda node: node_name(view, node))
+
+
+def in_past(view: ClusterView, reason: Reason) -> str:
+    """Return the reason for an earlier decision in the past tense, because it may not be true any more."""
+    return sentence(reason, lambda node: node_name(view, node), past=True)

@@ -115,7 +115,10 @@ class WebServerDemo(Demo):
     def _explanation(self) -> list[str]:
         """Return the lines in which the cluster explains why the group is on its present node."""
         explanation = self.scenario.cli(self.running_node(), "explain", "group", GROUP).strip().splitlines()
-        until = next((number for number, line in enumerate(explanation) if line.startswith("Nodes")), len(explanation))
+        until = next(
+            (number for number, line in enumerate(explanation) if line.startswith(("Other nodes", "Nodes"))),
+            len(explanation),
+        )
         return [line for line in explanation[:until] if line.strip()]
 
     # ---------------------------------------------------------------- run

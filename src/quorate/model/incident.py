@@ -79,13 +79,14 @@ class Incident(Value, frozen=True, kw_only=True):
     """The revision of the database with which the incident began. If several incidents began with the same revision,
     the second one has the id `REVISION.2`, and so on."""
     cause: IncidentCause
-    node: int
-    """The number of the node that failed, or on which the resource failed."""
+    nodes: tuple[int, ...]
+    """The numbers of the nodes that failed or lost their leases, or on which the resource failed."""
     sentence: str
     """A plain sentence that says what happened."""
     began_s: float
     """The wall time at which the incident began, in seconds. People see this time, but no decision uses it."""
     duration_ms: int
+    """The time until the last group was online again, or until the cluster had done all it could."""
     durations: PhaseDurations = PhaseDurations()
     """The longest duration of each phase over all groups."""
     groups: tuple[IncidentGroup, ...] = ()
@@ -95,6 +96,11 @@ class Incident(Value, frozen=True, kw_only=True):
     recorded_by: int = 0
     notes: tuple[IncidentNote, ...] = ()
     """The notes of people, the oldest first."""
+
+    @property
+    def has_recovered(self) -> bool:
+        """True if all groups were online again when the incident ended."""
+        return all(group.outcome == "online" for group in self.groups)
 
 
 def incident_sort_key(incident_id: str) -> tuple[int, int]:

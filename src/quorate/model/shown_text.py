@@ -56,6 +56,19 @@ def seconds(duration_ms: int) -> str:
     return f"{duration_ms / 1000:.{1 if duration_ms < 10_000 else 0}f} s"
 
 
+def time_span(length_s: float) -> str:
+    """Return a length of time in whole units, such as 45 s, 10 min or 6 h. A negative length counts as 0 s."""
+    for unit, unit_s in (("h", 3600), ("min", 60)):
+        if length_s >= 2 * unit_s or length_s == unit_s:
+            return f"{length_s / unit_s:.0f} {unit}"
+    return f"{max(length_s, 0):.0f} s"
+
+
+def times(number: int) -> str:
+    """Return how often something happened, such as once, twice or 3 times."""
+    return {1: "once", 2: "twice"}.get(number, f"{number} times")
+
+
 def printable_text(text: str) -> str:
     """Return the text as one line that contains only printable characters."""
     if text.isprintable():

@@ -313,7 +313,7 @@ def consequences(preview: Preview, groups: int = 0) -> Consequences:
     if rows and groups > len(affected):
         facts.append(("Other groups", f"{groups - len(affected)} not affected"))
     if anyway := {step.group for step in preview.steps if step.anyway} - steps.keys():
-        facts.append(("Without this change", f"{counted(len(anyway), 'group')} would change, too"))
+        facts.append(("Under way anyway", f"{counted(len(anyway), 'other group')} will move, start or stop"))
     if not preview.settled:
         facts.append(("Not all steps", "more would follow"))
     return Consequences(_summary(preview, rows, offline, waiting), bool(worst), tuple(rows), tuple(facts))

@@ -15,12 +15,14 @@ def availability_page(found: AvailabilityList) -> Page:
         (one.group, percent(one), duration(one.interrupted_s), "; ".join(map(_interruptions, one.interruptions)) or "-")
         for one in found.groups
     )
-    return Page((Section(f"Availability in {found.month}", table=Table(("group", "worked", "away", "causes"), rows)),))
+    return Page(
+        (Section(f"Availability in {found.month}", table=Table(("group", "uptime", "downtime", "causes"), rows)),)
+    )
 
 
 def percent(one: GroupAvailabilityView) -> str:
-    """Return the availability in percent, rounded down."""
-    return "-" if one.available is None else f"{100 * one.available:.4f}".rstrip("0").rstrip(".") + " %"
+    """Return the uptime in percent with two decimals, rounded down, so that only no downtime is 100.00 %."""
+    return "-" if one.available is None else f"{round(one.available * 1e6) // 100 / 100:.2f} %"
 
 
 def duration(total_s: float) -> str:

@@ -2,58 +2,66 @@
 
 from __future__ import annotations
 
-from quorate.model.messages.message import with_kind
-from quorate.model.shown_text import in_state, readable
+from quorate.model.base import replace
+from quorate.model.shown_text import listed, readable
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
 
-def _without_empty_sections(*sections: Section) -> Page:
-    """Return a page without the empty sections."""
-    return Page(tuple(section for section in sections if section.sentences or section.facts or section.table))
+def _page(headline: str, *sections: Section) -> Page:
+    """Return a page that begins with the answer. It has no empty section, and no sentence twice."""
+    found, told = [Section(sentences=(headline,))], set[str]()
+    for section in sections:
+        sentences = tuple(one for one in dict.fromkeys(section.sentences) if one not in told)
+        told.update(sentences)
+        if sentences or section.facts or (section.table is not None and section.table.rows):
+            found.append(replace(section, sentences=sentences))
+    return Page(tuple(found))
 
 
 def group_page(found: GroupExplanation) -> Page:
-    """Return the page that explains why a group is on its node."""
-    on = f" on {found.owner}" if found.owner else ""
-    rows = tuple(
-        (node.node, "owner" if node.owner else "-", str(node.rank) if node.rank else "-", node.why)
-        for node in found.nodes
-    )
-    return _without_empty_sections(
-        Section(sentences=(f"group {found.group} {in_state(found.state)}{on}",)),
-        Section("Why on this node", sentences=found.why_here),
-        Section("Why it does not run", sentences=found.why_not_running),
-        Section("What it waits for", sentences=found.waits_for),
+    """Return the page that explains why a group is on its node, or why it does not run."""
+    others = sorted((node for node in found.nodes if not node.owner), key=lambda node: node.rank)
+    equal = [node.node for node in others if any(reason.code == "by_number" for reason in node.reason_data)]
+    able = [node.why for node in others if node.rank and node.node not in equal]
+    if equal and not found.headline.endswith(" equally good."):
+        able.insert(0, f"{listed(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
+    return _page(
+        found.headline,
+        Section(
+            "Why", sentences=(*found.why_not_running, *(() if found.running else found.waits_for), *found.why_here)
+        ),
+        Section("Why it stays there", sentences=found.waits_for),
         Section("What the cluster does next", sentences=found.due_now),
         Section("What would help", sentences=found.what_would_help),
         *replicas_section(found.replication),
-        Section("Nodes", table=Table(("node", "now", "rank", "why"), rows)),
+        Section("Other nodes that can run it, the best first", sentences=tuple(able)),
+        Section("Nodes that cannot run it", sentences=tuple(node.why for node in others if not node.rank)),
     )
 
 
 def node_page(found: NodeExplanation) -> Page:
     """Return the page that explains the state of a node."""
-    hosts = tuple((h.group, readable(h.state), "; ".join(h.why), "; ".join(h.next) or "-") for h in found.hosts)
-    others = tuple((e.group, str(e.rank) if e.rank else "cannot", e.why) for e in found.elsewhere)
-    return _without_empty_sections(
-        Section(sentences=(f"{with_kind(found.node)} is {readable(found.state)}",)),
-        Section("Why", sentences=found.why_so),
+    hosts = tuple((h.group, readable(h.state), "; ".join(h.why) or "-", "; ".join(h.next) or "-") for h in found.hosts)
+    others = tuple((e.group, f"as choice {e.rank}" if e.rank else "no", e.why) for e in found.elsewhere)
+    return _page(
+        found.headline,
+        Section("Details", sentences=found.why_so),
         Section("What must still leave the node", sentences=found.leaving),
         Section("What would help", sentences=found.what_would_help),
-        Section("Groups on this node", table=Table(("group", "state", "why on this node", "what happens next"), hosts)),
-        Section("Groups on other nodes", table=Table(("group", "rank", "why"), others)),
+        Section("Groups on this node", table=Table(("group", "state", "why here", "what happens next"), hosts)),
+        Section("Groups on other nodes", table=Table(("group", "can run here", "why"), others)),
     )
 
 
 def resource_page(found: ResourceExplanation) -> Page:
     """Return the page that explains the state of a resource."""
-    return _without_empty_sections(
-        Section(sentences=(f"resource {found.resource} of group {found.group} {in_state(found.state)}",)),
-        Section("Why", sentences=found.why_so),
-        Section("What it waits for", sentences=found.waits_for),
-        Section("If it fails", sentences=found.if_it_fails),
-        Section("Failures", sentences=found.failures),
+    fails = "If it fails again" if found.state == "failed" else "If it fails"
+    return _page(
+        found.headline,
+        Section("Details", sentences=(*found.why_so, *found.waits_for)),
         Section("What would help", sentences=found.what_would_help),
+        Section("Failures", sentences=found.failures),
+        Section(fails, sentences=found.if_it_fails if found.state != "offline" else ()),
     )

@@ -42,9 +42,9 @@ def _phase_durations(durations: PhaseDurations) -> tuple[str, ...]:
 def incident_list_page(found: IncidentList) -> Page:
     """Return a page with one row for each incident, the newest first."""
     if not found.incidents:
-        return Page((Section(sentences=("no such incident is recorded",)),))
-    rows = tuple((one.id, plain_time(one.at), one.node, one.sentence) for one in found.incidents)
-    table = Table(("id", "began (UTC)", "node", "what happened"), rows)
+        return Page((Section(sentences=("no incident is recorded",)),))
+    rows = tuple((one.id, plain_time(one.at), ", ".join(one.nodes), one.sentence) for one in found.incidents)
+    table = Table(("id", "began (UTC)", "nodes", "what happened"), rows)
     return Page((Section(table=table), *rest_of_list(len(rows), found.total, "incident")))
 
 
@@ -64,14 +64,10 @@ def incident_page(found: IncidentView) -> Page:
             section
             for section in (
                 Section(sentences=(found.sentence, began)),
-                Section(
-                    "Duration of each phase",
-                    table=Table((*PHASES, "total"), ((*_phase_durations(found.durations), f"{found.duration_ms} ms"),)),
-                ),
+                Section("Why not online", sentences=reasons) if reasons else None,
                 Section("Groups", sentences=more, table=Table(("group", "from", "to", "outcome", *PHASES), rows))
                 if rows
-                else None,
-                Section("Why not online", sentences=reasons) if reasons else None,
+                else Section("Duration of each phase", table=Table(PHASES, (_phase_durations(found.durations),))),
                 Section("Notes", facts=notes) if notes else None,
                 Section("Timeline", table=Table(("after", "node", "what"), timeline_rows)),
             )

@@ -7,7 +7,7 @@ from quorate.model.base import Value
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.shown_text import counted, readable, seconds
+from quorate.model.shown_text import counted, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.fencing import fence_page, fence_table, fence_test_page
@@ -17,6 +17,7 @@ from quorate.output.networks import interface_page, interface_table, matrix_page
 from quorate.output.page import Page, Section, Table, rest_of_list
 from quorate.output.property_value import value_text
 from quorate.output.replicas import replicas_section
+from quorate.output.status import cluster_facts, is_outdated, status_headline
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
 from quorate.schema.changes import OperationList
 from quorate.schema.cluster import ClusterCertificateView
@@ -31,7 +32,6 @@ from quorate.schema.objects import (
     FailureCounts,
     GroupList,
     GroupView,
-    HeartbeatIntervalsView,
     InterfaceList,
     InterfaceView,
     NetworkList,
@@ -171,32 +171,16 @@ def event_lines(event: Event) -> list[str]:
 
 
 def _cluster(status: ClusterStatus) -> Page:
-    store = status.store
-    voters = f"{len(store.voters_up)} of {len(store.voters)} voters up, {store.majority} needed"
-    losses = {0: "no voter may fail", 1: "1 more voter may fail"}.get(
-        store.further_losses, f"{store.further_losses} more voters may fail"
+    return Page(
+        (
+            Section(sentences=(status_headline(status),)),
+            *_problems(status.problems),
+            *((Section("Groups", table=_groups(status.groups)),) if status.groups else ()),
+            Section("Nodes (outdated)" if is_outdated(status) else "Nodes", table=_nodes(status.nodes)),
+            *((Section("Networks", table=network_table(status.networks)),) if status.networks else ()),
+            Section("Cluster", facts=cluster_facts(status)),
+        )
     )
-    bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
-    seen, last = status.as_of, status.backup
-    facts = (
-        ("cluster", f"{status.name} ({status.id})"),
-        *((("address", status.address),) if status.address else ()),
-        ("coordinator", f"{status.coordinator or 'none'}, epoch {status.epoch}"),
-        ("database", f"{voters}; {losses}; votes are {store.votes}"),
-        ("takeover", bound),
-        *_heartbeat_facts(status.heartbeat_intervals),
-        ("lease", f"{status.lease_ms} ms"),
-        *(("no suspension", f"on {node}: {why}") for node, why in status.cannot_suspend.items()),
-        *(("advice", f"{one.what}; {one.remedy}") for one in status.advice),
-        *((("last backup", f"{last.at}, {last.path} on {last.node}"),) if last is not None and last.path else ()),
-        ("as of", f"revision {seen.revision}, {seen.age_s * 1000:.0f} ms old, from {seen.answered_by}"),
-    )
-    sections = [Section(facts=facts), Section("Nodes", table=_nodes(status.nodes))]
-    if status.networks:
-        sections.append(Section("Networks", table=network_table(status.networks)))
-    if status.groups:
-        sections.append(Section("Groups", table=_groups(status.groups)))
-    return Page((*sections, *_problems(status.problems)))
 
 
 def _job_runs(shown: JobRunList) -> Table:
@@ -278,19 +262,6 @@ def _tokens(shown: TokenList) -> Table:
     return Table(("id", "for", "state", "created by", "created at", "used, revoked or expires at"), rows)
 
 
-def _heartbeat_facts(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) -> tuple[tuple[str, str], ...]:
-    """Return the heartbeat intervals: one line if all nodes are equally near, or one line for each distance."""
-    used = [pace for pace in heartbeat_intervals if pace.pairs] or [heartbeat_intervals[0]]
-    return tuple(
-        (
-            "heartbeats" if pace.distance == "same_subnet" else f"  {readable(pace.distance)}",
-            f"every {pace.heartbeat_ms} ms; a node is suspected after {pace.suspicion_ms} ms without heartbeats"
-            + (f" ({', '.join(pace.pairs)})" if pace.distance != "same_subnet" else ""),
-        )
-        for pace in used
-    )
-
-
 def _problems(problems: tuple[Problem, ...]) -> tuple[Section, ...]:
     return (Section("Problems", sentences=tuple(map(_problem, problems))),) if problems else ()
 
@@ -329,7 +300,7 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
         return ", ".join(f"{r.name} {readable(r.state)}" for r in group.resources if r.state != told)
 
     def restarts(group: GroupView) -> str:
-        return "".join(f"; {r.name} restarted {counted(r.restarts, 'time')}" for r in group.resources if r.restarts)
+        return "".join(f"; {r.name} restarted {times(r.restarts)}" for r in group.resources if r.restarts)
 
     rows = tuple(
         (

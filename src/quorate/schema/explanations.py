@@ -23,6 +23,8 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
 
     as_of: AsOf
     group: str
+    headline: str
+    """The answer in one line, which no other field repeats: `web runs on n1, because n2 failed at 22:07.`"""
     state: GroupState
     owner: str
     running: bool
@@ -65,6 +67,8 @@ class NodeExplanation(Value, frozen=True, kw_only=True):
 
     as_of: AsOf
     node: str
+    headline: str
+    """The answer in one line, which no other field repeats: `n2 is down, because it failed at 22:07.`"""
     state: NodeState
     why_so: tuple[str, ...]
     what_would_help: tuple[str, ...] = ()
@@ -80,6 +84,8 @@ class ResourceExplanation(Value, frozen=True, kw_only=True):
     as_of: AsOf
     resource: str
     group: str
+    headline: str
+    """The answer in one line, which no other field repeats: `site runs on n1, in group web.`"""
     state: ShownResourceState
     why_so: tuple[str, ...]
     waits_for: tuple[str, ...] = ()

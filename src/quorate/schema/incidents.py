@@ -14,8 +14,10 @@ class IncidentLine(Value, frozen=True, kw_only=True):
     at: str
     """The time when the incident began, in UTC."""
     cause: str
-    node: str
+    nodes: tuple[str, ...]
     duration_ms: int
+    has_recovered: bool
+    """False if a group was not online again after `duration_ms`, so that its downtime was longer."""
     groups: int
     sentence: str
 
@@ -47,7 +49,7 @@ class IncidentView(Value, frozen=True, kw_only=True):
     id: str
     at: str
     cause: str
-    node: str
+    nodes: tuple[str, ...]
     sentence: str
     duration_ms: int
     durations: PhaseDurations

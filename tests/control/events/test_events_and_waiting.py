@@ -57,12 +57,12 @@ async def test_events_describe_a_failover_in_sentences_with_reasons(world: NodeI
         ("node_down", "node1 is down: it was silent until its lease expired"),
         ("membership_changed", "nodes that are up now: node2, node3"),
         ("coordinator_changed", "node2 is the coordinator now (epoch 2)"),
-        ("group_assigned", "group web is assigned to node2: the former owner failed"),
+        ("group_assigned", "group web is assigned to node2: the previous owner failed"),
         ("resource_state", "resource site is online on node2"),
     ]
     assert world.recent_events(2)[0].reasons == (
         "the owner, node1, is no longer in the cluster (it was silent until its lease expired)",
-        "other groups that should be online on node2: 0 (fewer is better)",
+        "node2 has the fewest groups",
     )
 
 

@@ -13,7 +13,6 @@ from quorate.api.failure_reasons import failure_reasons
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
-from quorate.control.execution.read_context import utc_text
 from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
@@ -32,6 +31,7 @@ from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of, digest_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupFact, ResourceFact, ResourceFlags
+from quorate.model.shown_text import times
 from quorate.node.service.host_connection import flags_of
 from quorate.output.views import page_of
 from quorate.schema.groups import MoveRequest
@@ -138,8 +138,8 @@ async def test_group_that_should_be_online_and_is_not_is_an_error_with_its_cause
         "error: group web should be online, but is partly online: resource app: no link"
     ]
     await report(world, app=ResourceFact(state="failed", detail="it crashed", retry_at_s=30.0), extra=online)
-    cause = f"resource app: it crashed. The next try is at {utc_text(30)}"
-    assert problems_of_groups(world) == [f"error: group web should be online, but has failed: {cause}"]
+    cause = "resource app: it crashed"
+    assert problems_of_groups(world) == [f"error: group web should be online, but has failed on node1: {cause}"]
     await run(world, lambda view, change_context: resources.resource_offline(view, "app", change_context))
     await report(world, app=ResourceFact(state="offline"), extra=online)
     assert problems_of_groups(world) == ["warning: group web should be online, but these resources are not: app"]
@@ -152,7 +152,7 @@ async def test_status_shows_restarts_and_warns_of_repeated_ones_for_a_while(worl
     for restarts, failed_at_s, warnings in ((1, now_s, 0), (3, now_s, 1), (3, now_s - 3600, 0)):
         await report(world, app=ResourceFact(state="online", restarts=restarts, failed_at_s=failed_at_s))
         assert len(problems_of_groups(world)) == warnings
-        assert f"app restarted {restarts} time" in str(page_of(cluster_status(world)))
+        assert f"app restarted {times(restarts)}" in str(page_of(cluster_status(world)))
 
 
 async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_proven(world: NodeInMemory) -> None:
@@ -438,7 +438,7 @@ async def test_resource_on_probation_starts_only_after_the_command_in_its_remedy
     (remedy,) = (one.remedy for one in cluster_status(world).problems if one.code == "resource_on_probation")
     assert "quorate resource start app" in remedy
     (step,) = explain_group_view(world, "web").what_would_help
-    assert "then: quorate group start 'web'" in step
+    assert "then run: quorate group start web" in step
     await change(world, "app", properties={"command_line": "/bin/sleep 8"})
     assert await owner.decides() == []
     await run(world, lambda v, o: resources.resource_online(v, "app", o))
@@ -458,7 +458,7 @@ async def test_program_that_already_runs_is_reported_and_only_some_types_can_ado
     found = ResourceFact(state="cannot_anywhere", exhausted=True, flags=ResourceFlags(found="process 7 (sleep)"))
     await report(world, app=found)
     assert show_resource(world, "app").flags["was_running"] == "process 7 (sleep)"
-    remedy = "stop the program that already runs there, then start the group: quorate group start 'web'"
+    remedy = "stop the program that already runs there, then start the group: quorate group start web"
     assert remedy in explain_group_view(world, "web").what_would_help
     reported = {event.kind: event.what for event in world.recent_events(10)}
     assert "process 7 (sleep)" in reported["resource_was_running"]

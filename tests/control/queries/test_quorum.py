@@ -90,6 +90,7 @@ async def test_cluster_with_two_voters_cannot_lose_either_of_them(two: NodeInMem
     assert (shown.model, shown.type, shown.needed, shown.further_losses) == ("node_majority", 1, 2, 0)
     assert set(losses(shown).values()) == {"lost"}
     assert "The cluster does not survive the loss of another voter." in shown.sentences
+    assert "If node1 or node2 is lost, all groups stop." in shown.sentences
 
 
 @pytest.mark.conformance("QU-31")
@@ -308,3 +309,11 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
         assert step() == ForgetForcedQuorum()
         await world.delete(keys.FORCED)
         assert "quorum_forced" not in {problem.code for problem in cluster_status(world).problems}
+
+
+async def test_loss_of_a_needed_quorum_storage_is_not_said_to_stop_the_groups(two: NodeInMemory) -> None:
+    await with_disk(two)
+    await two.put(*((f"{keys.SPEC_NODE}{node}", replace(node_spec(node), votes=node - 1)) for node in (1, 2)))
+    said = show_quorum(two).sentences
+    assert "If the quorum resource is lost, the groups keep running, but the cluster cannot be changed." in said
+    assert "If node2 is lost, all groups stop." in said

@@ -61,13 +61,14 @@ async def test_metrics_of_a_node_without_a_lease_have_only_the_states_that_it_kn
 async def test_explanations_say_how_the_groups_of_a_suspended_node_go_on(suspended: NodeInMemory) -> None:
     calm, strict = explain_group_view(suspended, "calm"), explain_group_view(suspended, "strict")
     assert (calm.running, strict.running) == (False, False)
-    assert calm.why_not_running[0] == strict.why_not_running[0] == "the owner, node2, has no lease"
-    assert calm.why_not_running[1].startswith("the group is suspended: it goes on when its node has a lease again")
-    assert strict.why_not_running[1].startswith("the group was killed")
-    assert strict.why_not_running[1].endswith("the type of resource strict-program does not allow it")
+    assert calm.headline == "calm is suspended, because its node node2 has no lease."
+    assert strict.headline == "strict does not run, because its node node2 has no lease."
+    assert calm.why_not_running[0].startswith("it goes on when its node has a lease again")
+    assert strict.why_not_running[0].startswith("the group was killed")
+    assert strict.why_not_running[0].endswith("the type of resource strict-program does not allow it")
     assert "repair the networks, or start the other nodes" in calm.what_would_help
     node = explain_node_view(suspended, "node2")
-    assert node.why_so[0].startswith("the node is suspended: it has no lease")
+    assert node.headline.startswith("node2 is suspended: it has no lease")
     assert {one.group: one.state for one in node.hosts} == {"calm": "suspended", "strict": "offline"}
 
 

@@ -34,10 +34,7 @@ def test_running_group_explains_its_node_and_proposes_no_step() -> None:
     cluster.fact()
     found = explained(cluster)
     assert found.running
-    assert found.why_here == (
-        "the group is on node n1 because the group is new",
-        "reason at that time: node n1 is preferred owner number 1",
-    )
+    assert found.arrival == "because n1 was preferred owner number 1 when the group was created"
     assert not found.why_not_running
     assert not found.what_would_help
     assert [(n.name, n.owner, n.rank) for n in found.nodes] == [("n1", True, 1), ("n2", False, 2), ("n3", False, 3)]
@@ -46,14 +43,14 @@ def test_running_group_explains_its_node_and_proposes_no_step() -> None:
 def test_offline_group_explains_that_nobody_asked_for_it_to_be_online() -> None:
     cluster = web(online=False)
     cluster.carry_out()
-    assert explained(cluster).why_not_running == ("the desired state of the group is offline",)
-    assert explained(cluster).what_would_help == ("quorate group start 'g'",)
+    assert explained(cluster).why_not_running == ("it was stopped, or has never been started",)
+    assert explained(cluster).what_would_help == ("quorate group start g",)
 
 
 def test_empty_group_explains_that_it_has_no_resources() -> None:
     cluster = Cluster()
     cluster.group()
-    assert explained(cluster).why_not_running == ("the group has no resources",)
+    assert explained(cluster).why_not_running == ("it has no resources",)
 
 
 def test_group_that_no_node_can_own_explains_the_reason_for_each_node() -> None:
@@ -63,10 +60,10 @@ def test_group_that_no_node_can_own_explains_the_reason_for_each_node() -> None:
     cluster.member(3, up=False)
     found = explained(cluster)
     assert found.why_not_running == (
-        "no node can own the group",
-        "node n1 is not a possible owner of resource disk",
-        "node n2 is paused",
-        "node n3 is down",
+        "no node can take it",
+        "n1 is not a possible owner of resource disk",
+        "n2 is paused",
+        "n3 is down",
     )
     assert found.what_would_help == (
         "add node n1 to the possible owners of resource disk",
@@ -80,13 +77,9 @@ def test_group_explains_the_loss_of_its_owner_before_and_after_the_failover() ->
     cluster.carry_out()
     cluster.fact()
     cluster.member(1, up=False)
-    assert "the owner, node n1, is down" in explained(cluster).why_not_running
+    assert "its node n1 is down" in explained(cluster).why_not_running
     cluster.carry_out()
-    why = explained(cluster).why_here
-    assert why[0] == "the group is on node n2 because the former owner failed"
-    assert why[1] == (
-        "reason at that time: the owner, node n1, is no longer in the cluster (it was silent until its lease expired)"
-    )
+    assert (explained(cluster).owner_name, explained(cluster).arrival) == ("n2", "because n1 failed")
 
 
 def test_failed_group_explains_the_error_and_that_the_failover_limit_is_reached() -> None:
@@ -98,9 +91,9 @@ def test_failed_group_explains_the_error_and_that_the_failover_limit_is_reached(
     assert found.why_not_running == (
         "resource addr has failed",
         "resource site has failed, waiting for resource addr",
-        "the group stays on its owner: it failed over 1 time within 6 h, and the limit is 1",
+        "it does not move again: it has failed over once within 6 h, and its limit is 1",
     )
-    assert "correct the cause of the failure of resource addr, then: quorate group start 'g'" in found.what_would_help
+    assert "fix the error of resource addr, then run: quorate group start g" in found.what_would_help
 
 
 def test_failed_group_explains_that_no_other_node_can_take_it() -> None:
@@ -118,8 +111,8 @@ def test_offline_group_explains_that_its_owner_is_paused() -> None:
     cluster.fact(states="offline")
     cluster.node(1, paused=True)
     found = explained(cluster)
-    assert "node n1 is paused, so no resource starts there" in found.why_not_running
-    assert "quorate node resume n1, or quorate group move 'g'" in found.what_would_help
+    assert "n1 is paused, so no resource starts there" in found.why_not_running
+    assert "quorate node resume n1, or quorate group move g" in found.what_would_help
 
 
 def test_group_explains_that_one_resource_is_offline_by_request() -> None:
@@ -128,8 +121,8 @@ def test_group_explains_that_one_resource_is_offline_by_request() -> None:
     cluster.intent(persistent_state=True, own_states={"site": False})
     cluster.fact()
     found = explained(cluster)
-    assert found.why_not_running == ("the desired state of resource site is offline",)
-    assert found.what_would_help == ("quorate resource start 'site'",)
+    assert found.why_not_running == ("resource site is stopped on request",)
+    assert found.what_would_help == ("quorate resource start site",)
 
 
 def test_group_explains_that_it_stops_in_order_to_move_to_another_node() -> None:
@@ -139,9 +132,8 @@ def test_group_explains_that_it_stops_in_order_to_move_to_another_node() -> None
     cluster.node(1, drain="d")
     cluster.carry_out()
     found = explained(cluster)
-    assert found.why_not_running == ("the group is stopping on node n1, then it starts on node n2",)
-    assert "the group is moving to node n2" in found.why_here
-    assert "reason at that time: a drain of node n1 was requested" in found.why_here
+    assert found.why_not_running == ("the group is stopping on n1, then it starts on n2",)
+    assert found.arrival == "because n1 was drained"
 
 
 def test_group_that_was_brought_online_elsewhere_returns_to_its_preferred_owner() -> None:
@@ -154,4 +146,6 @@ def test_group_that_was_brought_online_elsewhere_returns_to_its_preferred_owner(
     assert not cluster.carry_out().no_failback_to
     cluster.fact(states="offline", stopped=True)
     cluster.carry_out()
-    assert [why for why in explained(cluster).why_here if "failback" in why] == []
+    cluster.fact()
+    assert explained(cluster).running
+    assert [why for why in explained(cluster).why_here if "does not go back" in why] == []

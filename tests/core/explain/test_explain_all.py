@@ -49,9 +49,7 @@ def test_group_explains_a_due_move_before_the_coordinator_has_recorded_it() -> N
     cluster.node(1, drain="d")
     found = group(cluster)
     assert len(found.due_now) == 1
-    assert found.due_now[0].startswith(
-        "the group will move from node n1 to node n2, because the node that ran the group was drained"
-    )
+    assert found.due_now[0].startswith("the group will move from n1 to n2, because n1 was drained")
     assert not found.waits_for
 
 
@@ -61,7 +59,7 @@ def test_drained_group_that_cannot_move_explains_the_reason_for_each_node() -> N
     cluster.node(1, drain="d")
     cluster.node(2, paused=True)
     assert group(cluster).waits_for == (
-        "a drain of node n1 was requested", "no other node can take the group", "node n2 is paused", "node n3 is down",
+        "n1 is drained", "no other node can take the group", "n2 is paused", "n3 is down",
     )  # fmt: skip
 
 
@@ -79,10 +77,9 @@ def test_group_on_hold_explains_the_reason_and_the_command_that_starts_it() -> N
     cluster.assigned(1, phase="hold", cause="node_lost", reasons=(Reason(code="priority_zero"),))
     cluster.fact(states="offline", stopped=True)
     found = group(cluster)
-    assert found.why_here[0].startswith("the group is on hold on node n1")
-    assert found.why_not_running[0].startswith("the group is on hold on node n1: the cluster does not start it")
+    assert found.findings == ("the priority is 0: the group starts only on request",)
     assert found.waits_for == ("the priority is 0: the group starts only on request",)
-    assert found.what_would_help == ("start the group: quorate group start 'g'",)
+    assert found.what_would_help == ("quorate group start g",)
 
 
 def test_waiting_group_explains_which_group_it_waits_for_and_how_long_at_most() -> None:
@@ -92,10 +89,8 @@ def test_waiting_group_explains_which_group_it_waits_for_and_how_long_at_most() 
     cluster.group("g", depends_on=(("db",),))
     cluster.assigned(1, at_s=990.0)
     found = group(cluster)
-    assert found.waits_for == (
-        "the group waits before it starts: the group depends on group db, which is not ready (at most 590 s more)",
-    )
-    assert any(why.startswith("the group waits before it starts") for why in resource(cluster, "addr").waits_for)
+    assert found.waits_for == ("it depends on group db, which is not ready (it waits at most 10 min more)",)
+    assert any(why.startswith("its group cannot start: it depends on") for why in resource(cluster, "addr").waits_for)
 
 
 def test_group_that_has_begun_to_start_waits_for_no_other_group() -> None:
@@ -115,10 +110,10 @@ def test_node_explains_which_groups_it_runs_and_which_it_cannot_run() -> None:
     cluster.assigned(2, "other")
     cluster.fact("other")
     found = node(cluster, 1)
-    assert found.why_so == ("the node is up", "the node is the coordinator of the cluster")
-    assert [(h.group, h.why[0]) for h in found.hosts] == [("g", "the group is new")]
+    assert (found.state_sentence, found.why_so) == ("n1 is up", ("it is the coordinator of the cluster",))
+    assert [(h.group, h.why[0]) for h in found.hosts] == [("g", "n1 had the fewest groups when the group was created")]
     assert [(e.group, e.rank, e.why) for e in found.elsewhere] == [
-        ("other", 0, "node n1 is not a possible owner of resource disk")
+        ("other", 0, "n1 is not a possible owner of resource disk")
     ]
     assert not found.leaving
 
@@ -132,22 +127,19 @@ def test_drained_node_explains_which_groups_remain_and_why() -> None:
     cluster.fact(states="online")
     found = node(cluster, 1)
     assert found.leaving == (
-        "group g: is stopping in order to move to node n2 (not offline yet: addr, site)",
-        (
-            "group stays: cannot leave yet: a drain of node n1 was requested; "
-            "locked_from_moving is set: the cluster does not move the group"
-        ),
+        "g is moving to n2, but addr and site have not stopped yet",
+        "stays cannot leave yet: locked_from_moving is set: the cluster does not move the group",
     )
-    assert "a drain was requested: the groups leave the node, and it takes no new groups" in found.why_so
-    assert found.what_would_help == ("let the node take groups again: quorate node resume n1",)
+    assert found.state_sentence == "n1 is draining, as requested"
+    assert found.what_would_help == ("to let it take groups again: quorate node resume n1",)
 
 
 def test_node_that_is_down_explains_the_proof_of_its_loss() -> None:
     cluster = running()
     cluster.member(2, up=False)
     found = node(cluster, 2)
-    assert found.why_so == ("the node is down: it was silent until its lease expired",)
-    assert [(e.group, e.why) for e in found.elsewhere] == [("g", "node n2 is down")]
+    assert found.why_so == ("it was silent until its lease expired",)
+    assert not found.elsewhere, "the state of the node is not repeated for each group"
 
 
 def test_failed_resource_explains_its_dependency_and_its_remaining_restarts() -> None:
@@ -155,9 +147,8 @@ def test_failed_resource_explains_its_dependency_and_its_remaining_restarts() ->
     cluster.assigned(1)
     cluster.fact(states="failed")
     found = resource(cluster, "site")
-    assert "on node n1, the resource has failed" in found.why_so
-    assert "the resource depends on addr, which is not online yet" in found.waits_for
-    assert found.if_it_fails[0] == "restarts left on this node: 3 of 3 within 900 s"
+    assert "it depends on addr, which is not online" in found.waits_for
+    assert found.if_it_fails[0] == "it is restarted on its node, at most 3 times within 15 min"
     assert any("probation" in line for line in found.if_it_fails)
 
 
@@ -165,9 +156,9 @@ def test_resource_that_is_offline_by_request_waits_for_nothing() -> None:
     cluster = running()
     cluster.intent(persistent_state=True, own_states={"site": False})
     found = resource(cluster, "site")
-    assert found.why_so[0] == "the desired state is offline, requested for this resource"
+    assert found.why_so[0] == "it is stopped on request"
     assert not found.waits_for
-    assert found.what_would_help == ("quorate resource start 'site'",)
+    assert found.what_would_help == ("quorate resource start site",)
 
 
 def test_manual_move_is_explained_only_while_it_prevents_a_failback() -> None:
@@ -176,10 +167,11 @@ def test_manual_move_is_explained_only_while_it_prevents_a_failback() -> None:
     by_hand = tuple(Reason(code="moved_by_hand", node=node, detail=f"{node}.a") for node in (1, 2))
 
     def barred() -> list[str]:
-        return [words for words in group(cluster).why_here if words.startswith("no failback")]
+        cluster.fact()
+        return [words for words in group(cluster).why_here if words.startswith("it does not go back")]
 
     cluster.assigned(2, cause="moved", no_failback_to=by_hand)
-    assert barred() == ["no failback: somebody moved the group, and node n1 has not restarted since then"]
+    assert barred() == ["it does not go back: somebody moved the group, and n1 has not restarted since then"]
     cluster.assigned(1, cause="moved", no_failback_to=by_hand)
     assert barred() == [], "it is on the best owner"
     cluster.assigned(2, cause="moved", no_failback_to=by_hand)
@@ -195,7 +187,7 @@ def test_explanation_proposes_to_end_maintenance_before_a_group_is_started() -> 
     cluster.node(1, maintenance=Maintenance(author="ann", reason="disks"))
     assert group(cluster).what_would_help == (
         "end the maintenance first: quorate node maintenance n1 --off",
-        "quorate group start 'g'",
+        "quorate group start g",
     )
 
 
@@ -214,4 +206,4 @@ def test_remedy_for_a_failed_resource_is_not_proposed_for_a_resource_that_still_
 def test_last_failure_stays_visible_after_the_failures_were_reset() -> None:
     cluster = running()
     cluster.fact(resources={"addr": ResourceFact(state="online", last_failure="exit 1")})
-    assert resource(cluster, "addr").failures == ("node n1: no failures are counted; the last failure: exit 1",)
+    assert resource(cluster, "addr").failures == ("earlier failures on n1, last error: exit 1",)

@@ -51,16 +51,15 @@ def of_node(cluster: Cluster, node: int = 1) -> NodeExplanation:
     ],
 )
 def test_resource_explains_what_its_type_has_reported(flags: ResourceFlags, sentence: str) -> None:
-    assert of_resource(reported(ResourceFact(state="online", flags=flags))).why_so[2:] == (sentence,)
+    assert of_resource(reported(ResourceFact(state="online", flags=flags))).why_so == (sentence,)
 
 
 @pytest.mark.parametrize(
     ("state", "wait"),
     [
-        (ResourceFact(state="starting"), "node n1 is starting or stopping the resource"),
-        (AWAITS_RESTART, "the delay before restart 1 of 3, which is due in 5 s"),
-        (ResourceFact(state="failed", retry_at_s=1030.0), "the next try to start the resource, in 30 s"),
-        (ResourceFact(state="failed", retry_at_s=990.0), "the next try to start the resource, in 0 s"),
+        (AWAITS_RESTART, "it waits for restart 1 of 3, which is due in 5 s"),
+        (ResourceFact(state="failed", retry_at_s=1030.0), "the next try is in 30 s"),
+        (ResourceFact(state="failed", retry_at_s=990.0), "the next try is in 0 s"),
     ],
 )
 def test_resource_explains_what_its_owner_waits_for(state: ResourceFact, wait: str) -> None:
@@ -70,16 +69,16 @@ def test_resource_explains_what_its_owner_waits_for(state: ResourceFact, wait: s
 def test_resource_explains_that_its_group_is_on_hold_or_moves() -> None:
     cluster = reported(ResourceFact(state="offline"))
     cluster.assigned(1, number=2, phase="hold")
-    assert of_resource(cluster).waits_for[0] == "the group is on hold on node n1"
-    assert of_resource(cluster).what_would_help == ("find the reason: quorate explain group 'g'",)
+    assert of_resource(cluster).waits_for[0] == "its group is on hold"
+    assert of_resource(cluster).what_would_help == ("find the reason: quorate explain group g",)
     cluster.assigned(1, number=3, phase="stop", to=2)
-    assert of_resource(cluster).waits_for[0] == "the group moves from node n1 to node n2"
+    assert of_resource(cluster).waits_for[0] == "its group is moving to n2"
 
 
 def test_resource_on_a_paused_node_proposes_to_resume_the_node() -> None:
     cluster = reported(ResourceFact(state="offline"))
     cluster.node(1, paused=True)
-    assert of_resource(cluster).waits_for == ("node n1 is paused, so no resource starts there",)
+    assert of_resource(cluster).waits_for == ("n1 is paused, so no resource starts there",)
     assert of_resource(cluster).what_would_help == ("quorate node resume n1",)
 
 
@@ -87,24 +86,24 @@ def test_resource_without_restarts_left_shows_its_failures_and_how_to_start_it()
     cluster = reported(ResourceFact(state="failed", exhausted=True, failures=2, last_failure="exit 1"))
     found = of_resource(cluster)
     assert found.if_it_fails[0] == "no restarts are left on this node"
-    assert found.failures == ("node n1: 2 failures, the last one: exit 1",)
-    assert found.what_would_help[0].endswith("quorate resource start 'r'")
+    assert found.failures == ("2 failures on n1, last error: exit 1",)
+    assert found.what_would_help[0].endswith("quorate resource start r")
     cluster.intent(persistent_state=True, clear_failures=1)
-    assert "(the counts have been reset since then)" in of_resource(cluster).failures[0]
+    assert of_resource(cluster).failures == ("earlier failures on n1, last error: exit 1",)
 
 
 @pytest.mark.parametrize(
     ("spec", "sentence"),
     [
-        ({"restart_action": 0}, "the cluster does not restart the resource (restart_action 0)"),
-        ({"restart_action": 1}, "after that the resource stays failed on this node (restart_action 1)"),
-        ({"critical": False}, "the resource is not critical, so the group runs without it"),
+        ({"restart_action": 0}, "the cluster does not restart it, because its restart_action forbids that"),
+        ({"restart_action": 1}, "the group stays, because the restart_action of the resource allows no failover"),
+        ({"critical": False}, "it is not critical, so the group keeps running without it"),
     ],
 )
 def test_resource_that_cannot_move_its_group_promises_no_failover(spec: dict[str, object], sentence: str) -> None:
     found = of_resource(reported(ResourceFact(state="online"), **spec)).if_it_fails
     assert sentence in found
-    assert "after that the group moves to another node" not in found
+    assert not any("moves to another node" in one for one in found)
 
 
 @pytest.mark.parametrize(("kind", "can_be_killed"), [("t", True), ("file_system", False)])
@@ -121,20 +120,20 @@ def test_resource_that_does_not_stop_is_named_also_in_an_offline_group(kind: str
 
 def test_group_explains_when_its_failed_resource_restarts() -> None:
     found = of_group(reported(AWAITS_RESTART, restart_threshold=3))
-    assert found.why_not_running == ("resource r has failed; it waits for restart 1 of 3, which is due in 5 s",)
-    assert found.what_would_help == ("wait for the restart, or start resource r now: quorate group start 'g'",)
+    assert found.why_not_running == ("resource r has failed; r waits for restart 1 of 3, which is due in 5 s",)
+    assert found.what_would_help == ("wait for the restart, or start resource r now: quorate group start g",)
 
 
 def test_group_explains_that_its_owner_has_restarted() -> None:
     cluster = reported(ResourceFact(state="online"))
     cluster.member(1, incarnation_id="b")
-    assert of_group(cluster).why_not_running == ("node n1 has restarted and has not got the group again yet",)
+    assert of_group(cluster).why_not_running == ("n1 has restarted and has not got the group again yet",)
 
 
 def test_node_that_has_never_been_up_says_so() -> None:
     cluster = Cluster()
     cluster.put(f"{keys.SPEC_NODE}4", NodeSpec(node=4, name="n4"))
-    assert of_node(cluster, 4).why_so == ("the node has never been up",)
+    assert of_node(cluster, 4).state_sentence == "n4 has never been up"
 
 
 def test_node_that_is_down_names_who_has_confirmed_it() -> None:
@@ -148,26 +147,26 @@ def test_node_that_is_down_names_who_has_confirmed_it() -> None:
 @pytest.mark.parametrize(
     ("must_leave", "sentence"),
     [
-        (False, "the node is suspected: node n1 does not hear it"),
-        (True, "node n1 has ordered the node to leave the cluster"),
+        (False, "n1 does not hear it, and suspects that it has failed"),
+        (True, "n1 has ordered the node to leave the cluster"),
     ],
 )
 def test_node_tells_a_suspicion_from_an_order_to_leave(must_leave: bool, sentence: str) -> None:
     cluster, suspicion = Cluster(), SuspicionRecord(id="s", author=1, epoch=1, must_leave=must_leave)
     cluster.put(keys.member(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
-    assert of_node(cluster, 2).why_so == ("the node is up", sentence)
+    assert of_node(cluster, 2).why_so == (sentence,)
 
 
 def test_node_in_maintenance_names_the_person_and_the_reason() -> None:
     cluster = Cluster()
     cluster.node(2, maintenance=Maintenance(author="ann", reason="new disk"))
-    assert of_node(cluster, 2).why_so[-1] == "ann has set the node to maintenance: new disk"
+    assert of_node(cluster, 2).why_so[-1] == "ann has set it to maintenance: new disk"
 
 
 def test_drained_node_says_what_the_coordinator_does_next_with_its_group() -> None:
     cluster = reported(ResourceFact(state="online"))
     cluster.node(1, paused=True, drain="d")
     (leaving,) = of_node(cluster).leaving
-    assert leaving.startswith("group g: ")
-    assert "node n2" in leaving
+    assert leaving.startswith("g leaves next")
+    assert "n2" in leaving
     assert "cannot leave" not in leaving

@@ -29,7 +29,7 @@ def voting(*votes: int, up: tuple[int, ...], quorum: QuorumSpec | None = None) -
 
 def test_start_is_not_proposed_for_a_missing_voter_that_runs() -> None:
     cluster = voting(1, 1, 1, up=(1,))
-    assert steps_to_restore_votes(cluster.view, 0.0) == "start nodes n2, n3"
+    assert steps_to_restore_votes(cluster.view, 0.0) == "start nodes n2 and n3"
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b", boot_id="b"))
     assert steps_to_restore_votes(cluster.view, 0.0) == "start node n2; solve the reported problem of node n3"
     cluster = voting(1, 1, 0, up=(1, 2))
@@ -76,5 +76,5 @@ def test_another_voter_is_proposed_before_the_vote_of_a_node_is_removed() -> Non
 
 
 def test_start_of_missing_voters_is_proposed_if_there_is_no_coordinator() -> None:
-    assert steps_to_get_coordinator(voting(1, 1, 1, up=(1,)).view, 0.0) == "start nodes n2, n3"
+    assert steps_to_get_coordinator(voting(1, 1, 1, up=(1,)).view, 0.0) == "start nodes n2 and n3"
     assert steps_to_get_coordinator(voting(1, 1, 1, up=(1, 2)).view, 0.0).startswith("wait some seconds")

@@ -227,7 +227,7 @@ def test_explanation_names_the_replicas_for_which_the_group_waits() -> None:
     cluster.down(3)
     cluster.run()
     explained = explain_group(cluster.view, "g", decision_time_at(cluster.view, cluster.wall_s(), {}, {}))
-    assert "may be only on node n1, or on n3" in " ".join(explained.waits_for)
+    assert "may be only on n1, or on n3" in " ".join(explained.waits_for)
 
 
 def without_two_nodes() -> ReplicatedCluster:
@@ -483,7 +483,7 @@ def test_loss_can_be_accepted_if_the_only_complete_replica_has_lost_its_data() -
     cluster.up(2)
     cluster.run()
     explanation = cluster.explanation()
-    assert "the data of resource r on node n1 are missing" in explanation
+    assert "the data of resource r on n1 are missing" in explanation
     assert "mount their disk" in explanation
     assert "--accept-loss" in explanation
     assert "start the nodes" not in explanation
@@ -552,7 +552,7 @@ def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
     cluster = WithoutFolder()
     cluster.run()
     found = explain_group(cluster.view, "g", decision_time_at(cluster.view, cluster.wall_s(), {}, {}))
-    assert "the replica of resource r on node n1 has a problem: no such folder" in found.why_not_running
+    assert "the replica of resource r on n1 has a problem: no such folder" in found.why_not_running
 
 
 def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it_starts() -> None:

@@ -83,7 +83,7 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
     seen.said("g", 10.8, states="starting")
     seen.said("g", 11.26)
     incident = seen.one()
-    assert (incident.cause, incident.node, incident.duration_ms) == ("node_lost", 2, 1760)
+    assert (incident.cause, incident.nodes, incident.duration_ms) == ("node_lost", (2,), 1760)
     durations = incident.durations
     assert (durations.detect_ms, durations.fence_ms, durations.decide_ms, durations.stop_ms, durations.start_ms) == (
         500,
@@ -169,7 +169,7 @@ def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the
     seen.see(18.5, [keys.fact(2, "lapses")])
     for node in (1, 3):
         seen.down(node, 19.7)
-    assert seen.one().sentence == "nodes n1, n3 failed together; 1 group was suspended, none was restarted"
+    assert seen.one().sentence == "nodes n1 and n3 failed together; 1 group was suspended, none was restarted"
 
 
 def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_incident() -> None:
@@ -180,7 +180,7 @@ def test_nodes_that_are_missing_after_a_new_start_of_the_cluster_are_one_inciden
     seen.decided("g", 12.1)
     seen.said("g", 12.2)
     seen.down(3, 14.0)
-    assert seen.one().sentence.startswith("nodes n1, n2, n3 failed together; ")
+    assert seen.one().sentence.startswith("nodes n1, n2 and n3 failed together; ")
 
 
 def test_same_incident_has_the_same_id_for_every_observer() -> None:
@@ -261,7 +261,7 @@ def test_incident_of_a_failed_resource_begins_with_its_first_failure() -> None:
     seen.decided("g", 3.0)
     seen.said("g", 4.0)
     incident = seen.one()
-    assert (incident.cause, incident.node, incident.duration_ms) == ("resource_failed", 2, 3000)
+    assert (incident.cause, incident.nodes, incident.duration_ms) == ("resource_failed", (2,), 3000)
     durations = incident.durations
     assert (durations.detect_ms, durations.decide_ms, durations.stop_ms, durations.start_ms) == (1500, 100, 300, 1000)
     assert incident.sentence.startswith("resource r failed on node n2; group g is online on node n1, 3.00 s")
@@ -286,7 +286,7 @@ def test_incident_ends_as_failed_if_no_node_can_bring_the_group_online() -> None
     assert seen.book.under_way
     seen.see(1.0 + STAYS_S, [])
     assert (seen.one().groups[0].outcome, seen.one().groups[0].owner) == ("failed", 2)
-    assert "group g: failed" in seen.one().sentence
+    assert "group g stayed down" in seen.one().sentence
 
 
 def test_group_that_stays_failed_causes_only_one_incident() -> None:
@@ -350,7 +350,7 @@ def test_incident_gives_the_reason_if_a_group_has_to_wait() -> None:
     seen.see(1.1 + STAYS_S, [])
     (group,) = seen.one().groups
     assert (group.outcome, seen.one().durations.start_ms, seen.one().duration_ms) == ("on_hold", 0, 100)
-    assert "the priority is 0" in group.why
+    assert "the priority was 0" in group.why
 
 
 def test_incident_includes_a_preempted_group_and_ignores_a_short_hold() -> None:
@@ -390,10 +390,10 @@ def test_loss_of_the_new_owner_during_a_takeover_is_a_separate_incident() -> Non
     assert seen.cluster.view.assignments["g"].record.owner == 1
     seen.down(1, 2.0)
     first = seen.one()
-    assert (first.node, first.groups[0].outcome) == (2, "next_owner_failed")
+    assert (first.nodes, first.groups[0].outcome) == ((2,), "next_owner_failed")
     seen.decided("g", 2.1)
     seen.said("g", 3.0)
-    assert [(found.node, found.groups[0].outcome) for found in seen.book.ended.values()] == [
+    assert [(*found.nodes, found.groups[0].outcome) for found in seen.book.ended.values()] == [
         (2, "next_owner_failed"),
         (1, "online"),
     ]
@@ -409,7 +409,7 @@ def test_incident_with_many_groups_counts_all_and_lists_the_first_and_the_last()
         seen.said(group, 2.0 + step / 10)
     incident = seen.one()
     assert len(incident.groups) == many
-    assert f"{many} groups are online on nodes n1, n3" in incident.sentence
+    assert f"{many} groups are online on nodes n1 and n3" in incident.sentence
     assert len([entry for entry in incident.timeline if "is online" in entry.what]) == 2
     assert incident.timeline[-1].what == f"group g{many} is online (the last of {many} groups)"
 

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
-from quorate.control.execution.read_context import as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, as_of, utc_text
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.core.alerts import MOST_TRIES
 from quorate.core.cluster_view import ClusterView
@@ -187,7 +187,7 @@ def _receiver(receiver: AlertReceiver) -> AlertReceiverView:
     )
 
 
-def list_alerts(context: Context) -> AlertList:
+def list_alerts(context: ReadContext) -> AlertList:
     """Return the newest alerts, the newest first."""
     view = context.view
     alerts = sorted((known.record for known in view.alerts.values()), key=lambda one: -one.began_s)

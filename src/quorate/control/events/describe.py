@@ -172,7 +172,8 @@ class EventDescriptions:
         for incident in sorted(view.incidents.keys() - self._incidents):
             record = view.incidents[incident].record
             data: Data = {"incident": record.id, "cause": record.cause, "duration_ms": record.duration_ms}
-            yield ClusterEvent("incident", node_name(view, record.node), data, {"summary": record.sentence})
+            nodes = ", ".join(node_name(view, node) for node in record.nodes)
+            yield ClusterEvent("incident", nodes, data, {"summary": record.sentence})
         self._incidents = set(view.incidents)
 
     def _describe_moves(self, view: ClusterView) -> Iterator[ClusterEvent]:

@@ -17,7 +17,7 @@ from quorate.core.reasons import node_name, node_title, proof_sentence
 from quorate.core.unit_control import need_of_stop
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import counted, listed
 
 
 def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
@@ -58,7 +58,7 @@ def proof_problems(view: ClusterView) -> list[Problem]:
             )
         nodes_without_proof = nodes_without_automatic_proof(view, group)
         if nodes_without_proof:
-            nodes, where = ", ".join(node_title(view, node) for node in nodes_without_proof), f"group.{name}"
+            nodes, where = listed([node_title(view, node) for node in nodes_without_proof], "or"), f"group.{name}"
             if required_level(view, group) == "watchdog":
                 found.append(warning("watchdog_missing", where=where, group=name, nodes=nodes))
                 found += [

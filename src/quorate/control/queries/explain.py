@@ -1,20 +1,27 @@
 """Explain why a group, node or resource is in its state, and what would help (promise 5).
 
-`core.explain` finds the reasons. `control.queries.explain` turns these reasons into answers of the API.
+`core.explain` finds the reasons. `control.queries.explain` turns these reasons into answers of the API. Each
+answer has a headline, and its other fields leave out what the headline says.
 """
 
 from __future__ import annotations
 
-from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import state_of, state_of_resource
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from quorate.control.execution.group_state import assignment_of, state_of, state_of_resource
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.control.local_time import decision_time_at
 from quorate.control.queries.objects import node_state, view_reasons, view_replicas
+from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.group import explain_group
+from quorate.core.explain.group import Explanation, explain_group
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
+from quorate.core.reasons import node_name
+from quorate.model.resources.workload import GroupState
+from quorate.model.shown_text import counted, in_state, listed
 from quorate.schema.explanations import (
     CandidateView,
     ElsewhereView,
@@ -24,33 +31,41 @@ from quorate.schema.explanations import (
     ResourceExplanation,
 )
 
+MOST_NAMES: Final = 4
+"""A headline counts nodes or groups if there are more than so many."""
 
-def now(context: Context) -> DecisionTime:
+
+def now(context: ReadContext) -> DecisionTime:
     """Return the present time for decisions, as far as this node knows it."""
     return decision_time_at(context.view, context.wall_time_s(), {})
 
 
-def explain_group_view(context: Context, name: str) -> GroupExplanation:
+def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     """Explain why a group is on its node, and why it does not run. Raises Refused if there is no such group."""
     spec = require(find_group, context.view, name)
     found = explain_group(context.view, spec.id, now(context))
+    state = state_of(context.view, spec.id)
+    headline, earlier = _group_headline(context.view, spec.id, found, state)
+    is_moving = (assignment := assignment_of(context.view, spec.id)) is not None and assignment.phase == "stop"
+    findings = () if is_moving and len(found.why_not_running) == 1 else found.findings  # the headline tells the move
     return GroupExplanation(
         as_of=as_of(context),
         group=found.group,
-        state=state_of(context.view, spec.id),
+        headline=headline,
+        state=state,
         owner=found.owner_name,
         running=found.running,
-        why_here=found.why_here,
-        why_not_running=found.why_not_running,
+        why_here=(*earlier, *found.why_here),
+        why_not_running=_besides(headline, (why for why in findings if why not in found.waits_for)),
         due_now=found.due_now,
-        waits_for=found.waits_for,
+        waits_for=_besides(headline, found.waits_for),
         what_would_help=found.what_would_help,
         nodes=tuple(
             CandidateView(
                 node=one.name,
                 owner=one.owner,
                 rank=one.rank,
-                why=one.why,
+                why=f"{one.name} is equally good" if one.name in found.equally_good else one.why,
                 reason_data=view_reasons(context.view, (one.reason,) if one.reason is not None else ()),
             )
             for one in found.nodes
@@ -59,15 +74,59 @@ def explain_group_view(context: Context, name: str) -> GroupExplanation:
     )
 
 
-def explain_node_view(context: Context, name: str) -> NodeExplanation:
+def _group_headline(
+    view: ClusterView, group: str, found: Explanation, state: GroupState
+) -> tuple[str, tuple[str, ...]]:
+    """Return the headline about a group, and how the group came to its node if that matters and is not part of it."""
+    name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)
+    arrival = f", {found.arrival}" if found.arrival else ""
+    if found.running:
+        verb = "is" if len(found.equally_good) == 1 else "are"
+        equal = f" {_some(found.equally_good, 'other node')} {verb} equally good." if found.equally_good else ""
+        return f"{name} runs on {owner}{arrival}.{equal}", ()
+    cause = found.findings[0].removesuffix(".")
+    if assignment is None or not view.owner_is_up(assignment):
+        return f"{name} does not run, because {cause}.", ()
+    if assignment.phase == "stop" and not any(found.resource_steps.values()):
+        return f"{name} is moving from {owner} to {node_name(view, assignment.to)}{arrival}.", ()
+    words = {
+        "online": f"runs on {owner}, but",
+        "starting": f"is starting on {owner}:",
+        "stopping": f"is stopping on {owner}:",
+        "failed": f"is down on {owner}, because",
+        "on_hold": "is on hold, because",
+        "suspended": "is suspended, because",
+        "offline": "does not run, because",
+    }.get(state, f"{in_state(state)} on {owner}, because")
+    if any(state_of_resource(view, spec) == "unable_to_stop" for spec in view.resources_of.get(group, {}).values()):
+        words = f"is stuck on {owner}:"
+    came = {"hold": "it was put on hold", "run": f"it came to {owner}"}.get(assignment.phase)
+    is_told = came and assignment.cause not in {"", "created"} and (state != "offline" or assignment.cause != "moved")
+    return f"{name} {words} {cause}.", (f"{came} {found.arrival}",) if is_told else ()
+
+
+def _some(names: Sequence[str], noun: str) -> str:
+    return listed(names) if len(names) <= MOST_NAMES else counted(len(names), noun)
+
+
+def _besides(headline: str, sentences: Iterable[str]) -> tuple[str, ...]:
+    """Return the sentences that are not part of the headline."""
+    return tuple(one for one in sentences if one.removesuffix(".") not in headline)
+
+
+def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
     """Explain why a node is in its state. Raises Refused if there is no such node."""
     spec = require(find_node, context.view, name)
     view = context.view
     found = explain_node(view, spec.node, now(context))
     states = {known.record.name: state_of(view, group) for group, known in view.groups.items()}
+    online = [one.group for one in found.hosts if states[one.group] == "online"]
+    is_idle = not found.hosts and spec.node in view.authority.up() and not view.node_intent(spec.node).drain
+    runs = f" It runs {_some(online, 'group')}." if online else " It has no groups." if is_idle else ""
     return NodeExplanation(
         as_of=as_of(context),
         node=found.node,
+        headline=f"{found.state_sentence}.{runs}",
         state=node_state(view, spec.node, context.wall_time_s()),
         why_so=found.why_so,
         what_would_help=found.what_would_help,
@@ -77,17 +136,26 @@ def explain_node_view(context: Context, name: str) -> NodeExplanation:
     )
 
 
-def explain_resource_view(context: Context, name: str) -> ResourceExplanation:
+def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanation:
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
     spec = require(find_resource, context.view, name)
     found = explain_resource(context.view, spec, now(context))
+    state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
+    is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"
+    on = f" on {node_name(context.view, assignment.owner)}" if assignment is not None and is_placed else ""
+    headline = f"{found.resource} of group {found.group} {'runs' if state == 'online' else in_state(state)}{on}"
+    if found.detail:
+        headline += f": {found.detail.removesuffix('.')}"
+    elif state != "online" and (causes := (*found.why_so, *found.waits_for)):
+        headline += f"{', because' if state in {'offline', 'suspended'} else ':'} {causes[0].removesuffix('.')}"
     return ResourceExplanation(
         as_of=as_of(context),
         resource=found.resource,
         group=found.group,
-        state=state_of_resource(context.view, spec),
-        why_so=found.why_so,
-        waits_for=found.waits_for,
+        headline=f"{headline}.",
+        state=state,
+        why_so=_besides(headline, found.why_so),
+        waits_for=_besides(headline, found.waits_for),
         if_it_fails=found.if_it_fails,
         failures=found.failures,
         what_would_help=found.what_would_help,

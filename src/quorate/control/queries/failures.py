@@ -8,20 +8,21 @@ failure is counted.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Literal
+from typing import Final, Literal
 
 from quorate.control.execution.group_state import assignment_of, shown_fact
-from quorate.control.execution.read_context import utc_text
 from quorate.control.groups.resource_maintenance import maintenance_words
+from quorate.control.local_time import decision_time_at, time_words
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_warnings, check_words
+from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
-from quorate.core.group_run.start_order import StartOrder
 from quorate.core.incidents.interruptions import is_out_of_service
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, ResourceFact, ResourceSpec, should_be_online
-from quorate.model.shown_text import counted, readable
+from quorate.model.shown_text import readable, times
 from quorate.schema.objects import FailureCounts, GroupView
 
 Flag = Literal[
@@ -38,6 +39,8 @@ Flag = Literal[
 
 docs/reference/resources.md describes each flag.
 """
+EXPLAINED_MOST: Final = 20
+"""For so many groups that do not work, the status asks `explain` for a cause that no resource reports. That is slow."""
 
 
 def failure_counts(view: ClusterView, resource: ResourceSpec) -> FailureCounts:
@@ -123,16 +126,23 @@ def _restart_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceF
             "resource_restarts",
             where=f"resource.{view.resource_name(resource)}",
             resource=view.resource_name(resource),
-            times=counted(fact.restarts_made, "time"),
+            times=times(fact.restarts_made),
             node=node_name(view, assignment.owner),
-            at=utc_text(fact.failed_at_s),
+            at=time_words(view, wall_s, fact.failed_at_s),
             detail=fact.last_failure or "no details",
         )
     ]
 
 
-def outage_problems(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
-    """Return an error if a group should be online and is not, whatever the cause."""
+def outage_problems(view: ClusterView, groups: Iterable[GroupView], wall_s: float) -> list[Problem]:
+    """Return a problem for each group that should be online and is not, with the cause."""
+    found: list[Problem] = []
+    for group in groups:
+        found += _outage(view, group, wall_s, explains=len(found) < EXPLAINED_MOST)
+    return found
+
+
+def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: bool) -> list[Problem]:
     if group.desired_state != "online" or not group.resources:
         return []
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
@@ -146,29 +156,43 @@ def outage_problems(view: ClusterView, group: GroupView, wall_s: float) -> list[
         missing = ", ".join(one.name for one in group.resources if one.state != "online")
         partly = warning("group_partly_offline", where=where, group=group.name, resources=missing)
         return [partly] if group.state != "online" else []
-    cause = _outage_cause(view, group.id, wall_s)
+    if missing_proof(view, group.id) is not None:
+        return []  # `proof_problems` names the group, the cause and the remedy
+    cause = _reported_cause(view, group.id) or (_explained_cause(view, group, wall_s) if explains else "")
     why = f": {cause}" if cause else ""
     if group.state != "failed":
         return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
-    failed = [one for one in group.resources if one.state == "failed"]
-    if failed and all(one.restart_at for one in failed):
-        at = max(one.restart_at for one in failed)
-        return [error("group_waits_for_restart", where=where, group=group.name, at=at, why=why)]
-    retry_at = min((one.retry_at for one in failed if one.retry_at), default="")
-    retry = f". The next try is at {retry_at}" if retry_at else ""
-    return [error("group_failed", where=where, group=group.name, why=why, retry=retry)]
+    facts = [shown_fact(view, spec) for spec in view.resources_of[group.id].values()]
+    failed, on = [one for one in facts if one.state in FAILED_STATES], f" on {group.owner}"
+    if failed and all(one.restart_at_s for one in failed):
+        at = time_words(view, wall_s, max(one.restart_at_s for one in failed))
+        return [error("group_waits_for_restart", where=where, group=group.name, on=on, at=at, why=why)]
+    retry_at_s = min((one.retry_at_s for one in failed if one.retry_at_s), default=0.0)
+    retry = f"the cluster tries again{time_words(view, wall_s, retry_at_s)}; " if retry_at_s else ""
+    return [error("group_failed", where=where, group=group.name, on=on, why=why, retry=retry)]
 
 
-def _outage_cause(view: ClusterView, group: str, wall_s: float) -> str:
-    """Return the most important reason why a group does not work, in one line; empty if only `explain` can tell."""
+def _reported_cause(view: ClusterView, group: str) -> str:
+    """Return the most important error that a resource of the group reports; empty if there is none."""
     members = sorted(view.resources_of.get(group, {}).values(), key=lambda spec: (not spec.critical, spec.name))
-    facts = [(spec, shown_fact(view, spec)) for spec in members]
-    for spec, fact in facts:
+    for spec, fact in ((spec, shown_fact(view, spec)) for spec in members):
         if fact.state in FAILED_STATES and fact.detail:
             return f"resource {spec.name}: {fact.detail}"
+        if fact.state == "unable_to_stop":
+            return f"resource {spec.name} does not stop"
         if fact.awaits_check:
             return f"the health check of resource {spec.name} {check_words(spec, fact)}"
-    if any(fact.state != "offline" for _, fact in facts):
-        return ""
-    wait = StartOrder(view, wall_s).wait_of(view.groups[group].record)
-    return in_words(view, wait.reason) if wait is not None else ""
+        if fact.state == "starting" and (fact.restarts or fact.retries) and fact.last_failure:
+            return f"resource {spec.name} had failed: {fact.last_failure}"
+    return ""
+
+
+def _explained_cause(view: ClusterView, group: GroupView, wall_s: float) -> str:
+    """Return why nothing of a group runs, with the first few reasons."""
+    if group.state not in {"offline", "on_hold"}:
+        return f"it is moving to {group.moving_to}" if group.moving_to else ""
+    found = explain_group(view, group.id, decision_time_at(view, wall_s, {}))
+    first, *more = [why for why in found.findings if found.steps_against(why) or why not in found.resource_steps] or [
+        ""
+    ]
+    return f"{first} ({'; '.join(more[:3])}{'; …' if more[3:] else ''})" if more else first

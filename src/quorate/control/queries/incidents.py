@@ -5,10 +5,9 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.context import Context
 from quorate.control.execution.list_part import ListPart
 from quorate.control.execution.lookup import find_group, find_incident, require
-from quorate.control.execution.read_context import as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, as_of, utc_text
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.incident import Incident, incident_sort_key
@@ -16,7 +15,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentList, IncidentView
 
 
-def list_incidents(context: Context, part: ListPart, group: str) -> IncidentList:
+def list_incidents(context: ReadContext, part: ListPart, group: str) -> IncidentList:
     """Return the recorded incidents, or only those that concerned a group with this name, the newest first.
 
     The group may have been deleted since the incident. Raises Refused if there is neither such an incident nor such a
@@ -32,7 +31,8 @@ def list_incidents(context: Context, part: ListPart, group: str) -> IncidentList
             id=incident.id,
             at=utc_text(incident.began_s, "milliseconds"),
             cause=incident.cause,
-            node=node_name(context.view, incident.node),
+            nodes=tuple(node_name(context.view, node) for node in incident.nodes),
+            has_recovered=incident.has_recovered,
             duration_ms=incident.duration_ms,
             groups=len(incident.groups) + incident.more_groups,
             sentence=incident.sentence,
@@ -57,7 +57,7 @@ def _unknown(incident: str, where: str) -> Problem:
     return error("incident_unknown", where=where, incident=quoted(incident))
 
 
-def show_incident(context: Context, incident: str) -> IncidentView:
+def show_incident(context: ReadContext, incident: str) -> IncidentView:
     """Return one incident with its course. Raises Refused if there is no such incident."""
     view = context.view
     found = require(find_incident, view, incident)
@@ -66,7 +66,7 @@ def show_incident(context: Context, incident: str) -> IncidentView:
         id=found.id,
         at=utc_text(found.began_s, "milliseconds"),
         cause=found.cause,
-        node=node_name(view, found.node),
+        nodes=tuple(node_name(view, node) for node in found.nodes),
         sentence=found.sentence,
         duration_ms=found.duration_ms,
         durations=found.durations,

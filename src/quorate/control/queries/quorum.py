@@ -19,6 +19,7 @@ from quorate.core.quorum.outlook import (
     QuorumStatus,
     keeps_quorum_without,
     quorum_status,
+    renews_without_database,
     storage_problem,
     voter_name,
 )
@@ -26,6 +27,7 @@ from quorate.core.quorum.votes import LIGHT_VOTERS
 from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum
+from quorate.model.shown_text import listed
 from quorate.schema.quorum import LossAnswer, QuorumView, VoterView
 
 QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
@@ -98,7 +100,8 @@ def _votes_in_words(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
     found = [f"Voters that are up: {len(now.up)} of {len(now.voters)}. Needed for a majority: {now.needed}."]
     if now.further < 0:
         more = "1 more voter is" if now.further == -1 else f"{-now.further} more voters are"
-        found.append(f"Until {more} up, the cluster cannot be changed, and no group fails over.")
+        found.append(f"Until {more} up, the cluster cannot be changed.")
+        found.append("All groups stop, unless all nodes still hear each other.")
         return tuple(found)
     names = {voter: voter_name(view, voter) for voter in sorted(now.up, key=lambda v: (v == QUORUM_VOTER, v))}
     safe = [name for voter, name in names.items() if keeps_quorum_without(view, {voter})]
@@ -110,11 +113,12 @@ def _votes_in_words(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
         found.append(f"The cluster survives the loss of one of these voters: {', '.join(safe)}.")
     else:
         found.append("The cluster does not survive the loss of another voter.")
+    storage = names.get(QUORUM_VOTER, "")
+    if storage in needed and renews_without_database(view, view.authority.up()):
+        needed.remove(storage)
+        found.append(f"If the {storage} is lost, the groups keep running, but the cluster cannot be changed.")
     if needed:
-        named = ", ".join(needed)
-        found.append(
-            f"If one of these voters is lost, the cluster cannot be changed, and no group fails over: {named}."
-        )
+        found.append(f"If {listed(needed, 'or')} is lost, all groups stop.")
     if view.quorum_spec.model == "disk_only" and QUORUM_VOTER in now.up:
         found.append(
             "Only the quorum storage votes. If it is lost, every group goes offline, although all nodes are up."

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from functools import partial
 
 from quorate.control.cluster.certificate import certificate_problems
 from quorate.control.cluster.replace_keys import key_problems
@@ -11,7 +12,7 @@ from quorate.control.execution.read_context import ReadContext, as_of, not_forme
 from quorate.control.groups.checkpoints import checkpoint_problems
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import rule_warnings
-from quorate.control.local_time import decision_time_at
+from quorate.control.local_time import decision_time_at, time_words
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
@@ -32,6 +33,7 @@ from quorate.control.queries.stale_data import SILENT_S
 from quorate.core.backup_schedule import backup_status_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_address
+from quorate.core.explain.arrival import departure_words
 from quorate.core.explain.remedies import (
     is_admission_refused,
     runs_without_admission,
@@ -63,8 +65,8 @@ from quorate.core.reasons import node_name
 from quorate.core.timing_advice import lease_advice, slowest_timings, takeover_bound_s
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
-from quorate.model.problems import Problem, error, warning
-from quorate.model.shown_text import counted
+from quorate.model.problems import Problem, Severity, error, warning
+from quorate.model.shown_text import counted, listed
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
 
@@ -100,7 +102,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         groups=groups,
         networks=view_networks(view),
         backup=view.backup.record if view.backup is not None else None,
-        problems=tuple(_problems(context, store, groups)),
+        problems=tuple(sorted(_problems(context, store, groups), key=lambda one: one.severity is not Severity.ERROR)),
         lease_ms=round(1000 * timings.lease_s),
         cannot_suspend={
             node_name(view, node): why for node in sorted(view.nodes) if (why := software_of(view, node).cannot_suspend)
@@ -130,9 +132,6 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if up < needed and context.replica_age_s() >= SILENT_S:
         steps = steps_to_restore_majority(view)
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
-    elif store.further_losses == 0 and context.replica_age_s() < SILENT_S:
-        steps = steps_to_survive_voter_loss(view, context.wall_time_s())
-        found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     found += _quorum_problems(context)
     found += expulsion_limit_problems(context)
     found += leftover_problems(view)
@@ -157,6 +156,9 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
+    if store.further_losses == 0 and context.replica_age_s() < SILENT_S:  # after its cause, the nodes that are down
+        steps = steps_to_survive_voter_loss(view, context.wall_time_s())
+        found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     if view.cluster is not None:
         backup_status = view.backup.record if view.backup is not None else BackupStatus()
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
@@ -176,7 +178,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += fence_problems(view)
     found += stop_problems(view)
     found += version_problems(view)
-    outages = [one for group in groups for one in outage_problems(view, group, context.wall_time_s())]
+    outages = outage_problems(view, groups, context.wall_time_s())
     found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())
     found += rule_warnings(view)
@@ -214,7 +216,9 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
         return [warning("node_joining", where=f"node.{name}", node=name, steps=steps)]
     if runs_without_admission(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
-    return [warning("node_not_up", where=f"node.{name}", node=name, steps=steps)]
+    member = view.authority.members.get(node)
+    why = f": {departure_words(member.record, partial(time_words, view, wall_s))}" if member is not None else ""
+    return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
 
 def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
@@ -230,7 +234,7 @@ def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
     if no_target.not_checked:
         found.append(warning("forecast_incomplete", where="cluster", count=no_target.not_checked))
     for node, groups in no_target.without.items():
-        name, named = node_name(view, node), ", ".join(sorted(view.groups[group].record.name for group in groups))
+        name, named = node_name(view, node), listed(sorted(view.groups[group].record.name for group in groups), "or")
         found.append(warning("no_failover_target", where=f"node.{name}", node=name, groups=named))
     return found
 

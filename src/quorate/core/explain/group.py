@@ -6,20 +6,24 @@ from what the coordinator does.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
+from quorate.core.explain.arrival import Arrival, arrival_of
 from quorate.core.explain.health_check import check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
     end_of_maintenance,
     steps_to_accept_group,
     steps_to_get_coordinator,
+    steps_to_move_away,
 )
 from quorate.core.explain.replica_remedies import steps_to_first_data, steps_without_replicas
 from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
+from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
 from quorate.core.failover.first_data import waits_for_first_data
 from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
@@ -29,10 +33,9 @@ from quorate.core.group_run.probation import on_probation
 from quorate.core.missing_types import different_versions
 from quorate.core.placement.choose import objection, place
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import cause_sentence, in_words, node_name, node_title, proof_sentence, state_words
+from quorate.core.reasons import in_past, in_words, node_name, proof_sentence, state_words
 from quorate.core.suspend_limits import obstacle
 from quorate.model.base import LocalValue
-from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import (
     Assignment,
     GroupFact,
@@ -43,7 +46,7 @@ from quorate.model.resources.workload import (
     should_be_online,
     wants_online,
 )
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import counted, time_span, times
 
 
 class NodeRank(LocalValue):
@@ -66,8 +69,14 @@ class Explanation(LocalValue):
     owner_name: str
     running: bool
     """True if all resources of the group that should be online are online."""
+    arrival: str
+    """How the group came to its node, as words that can follow "web runs on n1, ". Empty if it has no node."""
+    equally_good: tuple[str, ...]
+    """The other nodes that would be as good as the owner, if no node is better."""
     why_here: tuple[str, ...]
     why_not_running: tuple[str, ...]
+    findings: tuple[str, ...]
+    """Why the group does not run, the most important sentence first, without resources that merely wait."""
     due_now: tuple[str, ...]
     """What the coordinator will decide about the group in its next step."""
     waits_for: tuple[str, ...]
@@ -95,22 +104,32 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     assignment = known.record if known else None
     placement_state = PlacementState(view, decision_time.wall_s)
     resource_steps: dict[str, tuple[str, ...]] = {}
-    obstacles, help_words = _obstacles(placement_state, group, assignment, resource_steps)
+    parts: dict[str, tuple[str, ...]] = {}
+    obstacles, help_words = _obstacles(placement_state, group, assignment, resource_steps, parts)
     next_decisions = next_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
     maintenance_end = end_of_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
+    arrival = arrival_of(view, assignment, decision_time.when) if assignment else Arrival("", "", ())
+    nodes = _nodes(placement_state, group, assignment)
+    best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
+    if assignment is not None and not obstacles and next_decisions.waits:
+        help_words = _steps_to_leave(placement_state, group, assignment)
+    findings = (*(part for why in obstacles for part in parts.get(why, (why,))), *next_decisions.waits)
     return Explanation(
         group=group.name,
         owner=owner,
         owner_name=node_name(view, assignment.owner) if assignment else "",
         running=not obstacles,
-        why_here=_why_here(view, group, assignment),
+        arrival=arrival.clause,
+        equally_good=tuple(sorted(one.name for one in best if not one.owner)) if any(one.owner for one in best) else (),
+        why_here=_why_here(view, group, assignment, arrival, nodes) if assignment and not obstacles else (),
         why_not_running=tuple(obstacles),
+        findings=_without_repetition(*(findings or obstacles)) if obstacles else (),
         due_now=next_decisions.decision_sentences,
         waits_for=next_decisions.waits,
         what_would_help=_without_repetition(maintenance_end, *help_words),
         resource_steps={why: _without_repetition(maintenance_end, *steps) for why, steps in resource_steps.items()},
-        nodes=_nodes(placement_state, group, assignment),
+        nodes=nodes,
     )
 
 
@@ -118,25 +137,32 @@ def _without_repetition(*steps: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(step for step in steps if step))
 
 
-def _why_here(view: ClusterView, group: GroupSpec, assignment: Assignment | None) -> tuple[str, ...]:
-    if assignment is None:
-        return ()
-    owner = node_title(view, assignment.owner)
-    where = "on hold on" if assignment.phase == "hold" else "on"
-    sentences = [f"the group is {where} {owner} because {cause_sentence(assignment.cause)}"]
-    if assignment.phase == "stop":
-        sentences.append(f"the group is moving to {node_title(view, assignment.to)}")
-    sentences += [f"reason at that time: {in_words(view, reason)}" for reason in assignment.reasons]
-    sentences += [f"no failback: {in_words(view, reason)}" for reason in failback_obstacles(view, group, assignment)]
-    return tuple(dict.fromkeys(sentences))
+def _why_here(
+    view: ClusterView, group: GroupSpec, assignment: Assignment, arrival: Arrival, nodes: tuple[NodeRank, ...]
+) -> tuple[str, ...]:
+    """Return what the arrival leaves out: the error, the choice of the node, and why the group does not go back."""
+    known = {one.reason for one in nodes if not one.owner} | {Reason(code="node_down", node=assignment.former)}
+    earlier = "; ".join(in_past(view, reason) for reason in arrival.reasons if reason not in known)
+    return _without_repetition(
+        arrival.error and f"the error was: {arrival.error}",
+        earlier and f"at that time, {earlier}",
+        *(f"it does not go back: {in_words(view, why)}" for why in failback_obstacles(view, group, assignment)[:1]),
+    )
+
+
+def _steps_to_leave(placement_state: PlacementState, group: GroupSpec, assignment: Assignment) -> list[str]:
+    """Return what would let another node take a running group, if the group should leave its node and cannot."""
+    intent = placement_state.view.node_intent(assignment.owner)
+    must_leave = intent.drain or intent.stopping or intent.eviction is not None
+    return steps_to_move_away(placement_state, group, assignment.owner) if must_leave else []
 
 
 def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
     """Return what has become of a group whose owner has no lease."""
     if group.id in view.suspended_groups:
         return (
-            "the group is suspended: it goes on when its node has a lease again; it is killed if another node takes it "
-            f"over, or after {group.suspend_limit_s} s (suspend_limit_s)"
+            "it goes on when its node has a lease again; it is killed if another node takes it over, or after "
+            f"{group.suspend_limit_s} s (suspend_limit_s)"
         )
     why = obstacle(view, group.id) or "it has reached its suspend_limit_s, or a part of it could not be frozen"
     return f"the group was killed, and starts again when its node has a lease: {why}"
@@ -147,26 +173,26 @@ def _obstacles(
     group: GroupSpec,
     assignment: Assignment | None,
     resource_steps: dict[str, tuple[str, ...]],
+    parts: dict[str, tuple[str, ...]],
 ) -> tuple[list[str], list[str]]:
     """Return what prevents the whole group from being online, and what would help.
 
-    For each sentence about one resource, `resource_steps` gets what would help this resource.
+    For each sentence about one resource, `resource_steps` gets what would help this resource. `parts` gets
+    the statements of which this sentence consists, or none if the resource merely waits.
     """
     view, name = placement_state.view, group.name
     intent = view.intent(group.id)
     members = view.resources_of.get(group.id, {})
     if not members:
-        return ["the group has no resources"], [f"quorate resource create NAME --group {name!r} --type TYPE"]
+        return ["it has no resources"], [f"quorate resource create NAME --group {shlex.quote(name)} --type TYPE"]
     sentences: list[str] = []
     remedies: list[str] = []
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
     if not sentences and not wants_online(intent):
-        return ["the desired state of the group is offline"], [f"quorate group start {name!r}"]
+        return ["it was stopped, or has never been started"], [f"quorate group start {shlex.quote(name)}"]
     for spec in members.values():
         for node, problem in failing_replicas(view, spec):
-            sentences.append(
-                f"the replica of resource {spec.name} on {node_title(view, node)} has a problem: {problem}"
-            )
+            sentences.append(f"the replica of resource {spec.name} on {node_name(view, node)} has a problem: {problem}")
             remedies.append("correct the problem of the replica; its node checks again every second")
     if view.authority.coordinator is None:
         sentences.append("the cluster has no coordinator, so it cannot start or move groups")
@@ -180,43 +206,36 @@ def _obstacles(
     member = view.authority.members.get(assignment.owner)
     owner = node_name(view, assignment.owner)
     if member is None or member.record.state != "up":
-        sentences.append(f"the owner, {with_kind(owner)}, is down")
+        sentences.append(f"its node {owner} is down")
         waits = missing_proof(view, group.id)
         if waits is None:
             _explain_placement(placement_state, group, sentences, remedies)
         else:
-            sentences.append(
-                f"the group requires the proof {waits.required_level!r} that it does not run on {with_kind(owner)} "
-                f"any more"
-            )
-            sentences.append(f"the only proof for {with_kind(owner)} is: {proof_sentence(waits.proof)}")
-            remedies.append(f"if {with_kind(owner)} is certainly off, confirm it: quorate node confirm-off {owner}")
-            remedies.append(f"or start {with_kind(owner)} again: then the groups can run")
+            sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"
+            sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
+            remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
+            remedies.append(f"or start {owner} again")
         return sentences, remedies
     if assignment.owner in view.lapsed_nodes:
-        sentences.append(f"the owner, {with_kind(owner)}, has no lease")
+        sentences.append(f"its node {owner} has no lease")
         sentences.append(_suspension_sentence(view, group))
         return sentences, [*remedies, "repair the networks, or start the other nodes"]
     if member.record.suspicion is not None and not member.record.suspicion.must_leave:
-        sentences.append(
-            f"the owner, {with_kind(owner)}, is silent; other nodes take over its groups when its lease has expired"
-        )
-        remedies.append(f"if {with_kind(owner)} is certainly off, confirm it: quorate node confirm-off {owner}")
+        sentences.append(f"its node {owner} is silent; another node takes over when the lease has expired")
+        remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         if view.authority.expulsions_left == 0:
             sentences.append(
                 "the cluster has declared too many nodes down, so failover is suspended until an operator resumes it"
             )
             remedies.append("find out why the nodes failed, then resume failover: quorate cluster resume-failover")
     if assignment.incarnation != member.record.incarnation:
-        sentences.append(f"{with_kind(owner)} has restarted and has not got the group again yet")
+        sentences.append(f"{owner} has restarted and has not got the group again yet")
         return sentences, remedies
     if assignment.phase == "stop":
-        sentences.append(
-            f"the group is stopping on {with_kind(owner)}, then it starts on {node_title(view, assignment.to)}"
-        )
+        sentences.append(f"the group is stopping on {owner}, then it starts on {node_name(view, assignment.to)}")
         return sentences, remedies
     if assignment.phase == "hold":
-        return _explain_hold(view, group, assignment, sentences, remedies)
+        return _explain_hold(placement_state, group, assignment, sentences, remedies)
     if (waits_for_data := waits_for_first_data(view, assignment)) is not None:
         sentences.append(in_words(view, waits_for_data))
         remedies += steps_to_first_data(view, group, waits_for_data)
@@ -232,13 +251,18 @@ def _obstacles(
             continue
         if state is not None and state.is_spare:
             continue
-        sentence, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
+        told, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
+        sentence = "; ".join(told)
         sentences.append(sentence)
         remedies += steps
         resource_steps[sentence] = steps
+        is_idle = not steps and (state is None or (state.state == "offline" and not state.detail))
+        parts[sentence] = () if is_idle else told
     if sentences and view.node_intent(assignment.owner).paused:
-        sentences.append(f"{with_kind(owner)} is paused, so no resource starts there")
-        remedies.append(f"quorate node resume {owner}" + (f", or quorate group move {name!r}" if movable else ""))
+        sentences.append(f"{owner} is paused, so no resource starts there")
+        remedies.append(
+            f"quorate node resume {owner}" + (f", or quorate group move {shlex.quote(name)}" if movable else "")
+        )
     remedies += _steps_for_unfit_owner(placement_state, group, assignment.owner) if sentences else []
     sentences += _explain_failover_limit(placement_state, group, assignment, fact, remedies, resource_steps)
     return sentences, remedies
@@ -254,20 +278,13 @@ def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, ow
 
 
 def _explain_hold(
-    view: ClusterView, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
+    placement_state: PlacementState, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
 ) -> tuple[list[str], list[str]]:
     """Explain why a group is on hold, and what would end the hold."""
-    sentences.append(
-        f"the group is on hold on {node_title(view, assignment.owner)}: the cluster does not start it on any node"
-    )
-    sentences += [in_words(view, reason) for reason in assignment.reasons if reason.code in BY_SETTING]
-    if any(reason.code in BY_SETTING for reason in assignment.reasons):
-        remedies.append(f"start the group: quorate group start {group.name!r}")
-    else:
-        remedies.append(
-            "correct the reason for one node in the list; the group starts by itself when a node can take it"
-        )
-    return sentences, remedies
+    if settings := [in_words(placement_state.view, one) for one in assignment.reasons if one.code in BY_SETTING]:
+        return [*sentences, *settings], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
+    _explain_placement(placement_state, group, sentences, remedies)
+    return sentences, remedies or ["nothing is needed: the group starts by itself when a node can take it"]
 
 
 def _explain_failed_stops(
@@ -289,13 +306,9 @@ def _explain_failed_stops(
             steps: tuple[str, ...] = (
                 f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds",
             )
+            own = shlex.quote(view.resource_name(resource))
             if resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
-                steps += (
-                    (
-                        f"or kill its processes: quorate resource set {view.resource_name(resource)!r} "
-                        "--stop-failure-action end"
-                    ),
-                )
+                steps += (f"or kill its processes: quorate resource set {own} --stop-failure-action end",)
             sentences.append(sentence)
             remedies += steps
             resource_steps[sentence] = steps
@@ -309,52 +322,50 @@ def _explain_resource(
     wall_s: float,
     *,
     movable: bool,
-) -> tuple[str, tuple[str, ...]]:
-    """Return why a resource is not online, and what would help."""
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the statements that say why a resource is not online, and what would help."""
+    own = shlex.quote(view.resource_name(resource))
     if not should_be_online(resource, view.intent(group.id)):
-        return f"the desired state of resource {resource.name} is offline", (
-            f"quorate resource start {view.resource_name(resource)!r}",
-        )
-    sentence = _resource_words(view, resource.name, resource.id, group.id, state)
+        return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
+    told, it = [_resource_words(view, resource.name, resource.id, group.id, state)], resource.name
     if state is None:
-        return sentence, ()
-    start = f"quorate group start {group.name!r}"
+        return tuple(told), ()
+    start = f"quorate group start {shlex.quote(group.name)}"
+    if not resource.critical:
+        start = f"quorate resource start {own}"
     steps: tuple[str, ...] = ()
     if state.flags.found and state.state == "cannot_anywhere":
         steps = (
             f"stop the program that already runs there, then start the group: {start}",
-            (
-                f"or let Quorate end it: quorate resource set {view.resource_name(resource)!r} "
-                "--already-running-action restart"
-            ),
+            f"or let Quorate end it: quorate resource set {own} --already-running-action restart",
         )
     elif state.state == "cannot_here":
-        elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""
-        steps = (f"correct the node or the configuration of resource {resource.name}, then: {start}{elsewhere}",)
+        elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
+        steps = (f"fix the node or the settings of resource {resource.name}, then run: {start}{elsewhere}",)
     elif state.exhausted and on_probation(view, resource):
-        sentence += "; it is on probation (never online with its present configuration), so it causes no failover"
-        elsewhere = f", or try another node: quorate group move {group.name!r}" if movable else ""
-        steps = (f"correct the configuration of resource {resource.name}, then: {start}{elsewhere}",)
+        told.append(f"{it} is on probation: it has never worked with these settings, so it causes no failover")
+        elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
+        steps = (f"check the settings of resource {resource.name}, then run: {start}{elsewhere}",)
     elif state.restart_at_s:
-        sentence += f"; it waits for {planned_restart(resource, state, wall_s)}"
+        told.append(f"{it} waits for {planned_restart(resource, state, wall_s)}")
         steps = (f"wait for the restart, or start resource {resource.name} now: {start}",)
     elif state.exhausted or state.state == "failed":
-        steps = (f"correct the cause of the failure of resource {resource.name}, then: {start}",)
+        steps = (f"fix the error of resource {resource.name}, then run: {start}",)
     if state.retry_at_s:
-        sentence += f"; the next try is in {max(state.retry_at_s - wall_s, 0):.0f} s"
+        told.append(f"the next try to start {it} is in {time_span(state.retry_at_s - wall_s)}")
     if state.exhausted and not resource.critical:
-        sentence += "; it is not critical, so the group runs without it"
-    return sentence, steps
+        told.append(f"{it} is not critical, so the group keeps running without it")
+    return tuple(told), steps
 
 
 def _resource_words(view: ClusterView, name: str, resource: str, group: str, state: ResourceFact | None) -> str:
     if state is None:
         return f"the owner has not reported the state of resource {name} yet"
     words = f"resource {name} {state_words(state.state)}"
-    if state.detail:
-        words += f": {state.detail}"
     if state.restarts_made:
-        words += f" (restarted {counted(state.restarts_made, 'time')})"
+        words += f" after {counted(state.restarts_made, 'restart')}"
+    if detail := state.detail or (state.last_failure if state.restarts else ""):
+        words += f": {detail.removesuffix('.')}"
     missing = missing_providers(view, view.resources_of[group][resource], view.fact(view.assignments[group].record))
     if missing:
         words += f", waiting for resource {missing}"
@@ -369,7 +380,7 @@ def _explain_failover_limit(
     remedies: list[str],
     resource_steps: dict[str, tuple[str, ...]],
 ) -> list[str]:
-    """If the owner has given up the group, explain why the group stays on the owner all the same."""
+    """If the owner has given up the group, explain why the group stays there anyway."""
     view = placement_state.view
     if reason_to_leave(fact, view.intent(group.id)) is None:
         return []
@@ -377,13 +388,15 @@ def _explain_failover_limit(
     limit = failover_limit(view, group)
     recent = recent_failovers(view, group, assignment, DecisionTime(placement_state.wall_s))
     if len(recent) >= limit > 0 and set(recent) <= set(assignment.failed_starts):
-        sentences.append(f"the group stays on its owner: it could not start in {counted(len(recent) + 1, 'attempt')}")
+        sentences.append(f"it does not move again: it could not start in {counted(len(recent) + 1, 'attempt')}")
         resource_steps[sentences[-1]] = ()
         return sentences
     if len(recent) >= limit:
         sentences.append(
-            f"the group stays on its owner: it failed over {counted(len(recent), 'time')} within "
-            f"{group.failover_period_h} h, and the limit is {limit}"
+            f"it does not move again: it has failed over {times(len(recent))} within {group.failover_period_h} h, "
+            f"and its limit is {limit}"
+            if limit
+            else "it does not move: its failover limit is 0"
         )
         return sentences
     owner = assignment.owner
@@ -401,9 +414,9 @@ def _explain_placement(
 ) -> None:
     view, placement = placement_state.view, place(placement_state, group, "place")
     if placement.best is not None:
-        sentences.append(f"the group will start on {node_title(view, placement.best.node)}")
+        sentences.append(f"the group will start on {node_name(view, placement.best.node)}")
         return
-    sentences.append("no node can own the group")
+    sentences.append("no node can take it")
     sentences += [in_words(view, reason) for reason in placement.against]
     remedies += steps_to_accept_group(placement_state, group, placement.against)
 
@@ -415,9 +428,16 @@ def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assign
     owner = assignment.owner if assignment else 0
     types = {spec.type for spec in view.resources_of.get(group.id, {}).values()}
     differing = [name for name in different_versions(view) if name in types]
+    failures = {
+        one.node: one
+        for one in (assignment.no_failback_to if assignment else ())
+        if one.code == "failed_there" and one.detail == incarnation_of(view, one.node)
+    }
     found: list[NodeRank] = []
     for node in sorted(view.nodes.keys() | view.authority.members.keys()):
         rank, reason = ranks.get(node, (0, objection(placement_state, group, node)))
+        if rank and node != owner and reason is not None and reason.code == "by_number":
+            reason = failures.get(node, reason)  # such a node is not equally good for people, nor for a failover
         words = [in_words(view, reason)] if reason is not None else []
         versions = view.types[node].record.versions if node in view.types else {}
         words += [f"has version {versions[name]} of the resource type {name}" for name in differing if name in versions]

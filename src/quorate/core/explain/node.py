@@ -10,16 +10,17 @@ from __future__ import annotations
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
+from quorate.core.explain.arrival import arrival_of, departure_words
 from quorate.core.explain.pending_decision import next_decisions_of
-from quorate.core.explain.remedies import steps_to_bring_node_up
+from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_move_away
 from quorate.core.membership.quarantine import is_needed, quarantine
 from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import cause_sentence, in_words, node_name, node_title, proof_sentence
-from quorate.model.base import LocalValue
-from quorate.model.resources.workload import Assignment, GroupSpec, wants_online
-from quorate.model.shown_text import counted
+from quorate.core.reasons import in_words, node_name, proof_sentence
+from quorate.model.base import LocalValue, replace
+from quorate.model.resources.workload import Assignment, GroupSpec
+from quorate.model.shown_text import listed, times
 
 
 class HostedGroup(LocalValue):
@@ -42,6 +43,8 @@ class NodeExplanation(LocalValue):
     """Explains the state of one node and why groups run or do not run on it."""
 
     node: str
+    state_sentence: str
+    """The state of the node with its cause, such as "n2 is down, because it failed at 22:07"."""
     why_so: tuple[str, ...]
     what_would_help: tuple[str, ...]
     hosts: tuple[HostedGroup, ...]
@@ -56,19 +59,30 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
     hosts: list[HostedGroup] = []
     elsewhere: list[OtherGroup] = []
     leaving: list[str] = []
+    steps: list[str] = []
     node_intent = view.node_intent(node)
     must_be_emptied = bool(node_intent.drain or node_intent.stopping or node_intent.eviction is not None)
     for spec in sorted((known.record for known in view.groups.values()), key=lambda group: group.name.casefold()):
         known = view.assignments.get(spec.id)
         if known is None or known.record.owner != node:
-            elsewhere.append(_rank_as_owner(placement_state, spec, node))
+            if node not in placement_state.barred:  # otherwise the state of the node is the reason for every group
+                elsewhere.append(_rank_as_owner(placement_state, spec, node))
             continue
-        hosts.append(_hosted(placement_state, spec, known.record, decision_time))
+        hosted = _hosted(placement_state, spec, known.record, decision_time)
+        hosts.append(replace(hosted, next=()) if must_be_emptied else hosted)
         if must_be_emptied:
-            leaving.append(f"group {spec.name}: {_leaving_delay(placement_state, spec, known.record, decision_time)}")
+            leaving.append(f"{spec.name} {_leaving_delay(placement_state, spec, known.record, decision_time)}")
+            steps += steps_to_move_away(placement_state, spec, node)
     why, remedies = _state(view, node, decision_time)
+    sentence, *why = why
     return NodeExplanation(
-        node_name(view, node), tuple(why), tuple(remedies), tuple(hosts), tuple(elsewhere), tuple(leaving)
+        node_name(view, node),
+        sentence,
+        tuple(why),
+        tuple(dict.fromkeys([*steps, *remedies])),
+        tuple(hosts),
+        tuple(elsewhere),
+        tuple(leaving),
     )
 
 
@@ -76,10 +90,8 @@ def _hosted(
     placement_state: PlacementState, spec: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> HostedGroup:
     view, next_decisions = placement_state.view, next_decisions_of(placement_state, spec, decision_time)
-    why = (cause_sentence(now.cause), *(in_words(view, reason) for reason in now.reasons))
-    if now.phase == "hold":
-        why = ("the group is on hold here, so none of its resources runs", *why)
-    stop_sentence = (f"the group is stopping in order to move to {node_title(view, now.to)}",) if now.is_moving else ()
+    why = () if now.phase == "stop" else (arrival_of(view, now, decision_time.when).clause.partition(" ")[2],)
+    stop_sentence = (f"it is moving to {node_name(view, now.to)}",) if now.phase == "stop" else ()
     return HostedGroup(spec.name, why, (*stop_sentence, *next_decisions.decision_sentences, *next_decisions.waits))
 
 
@@ -106,18 +118,13 @@ def _leaving_delay(
             for r, f in (fact.resources.items() if fact is not None else ())
             if r in members and f.state in {"online", "starting", "stopping", "unable_to_stop"}
         ]
-        still = f" (not offline yet: {', '.join(sorted(up))})" if up else ""
-        return f"is stopping in order to move to {node_title(view, now.to)}{still}"
+        still = f", but {listed(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""
+        return f"is moving to {node_name(view, now.to)}{still}"
     next_decisions = next_decisions_of(placement_state, spec, decision_time)
-    if next_decisions.waits:
-        return "cannot leave yet: " + "; ".join(next_decisions.waits)
-    if next_decisions.decision_sentences:
-        return next_decisions.decision_sentences[0]
-    return (
-        "the desired state of the group is offline"
-        if not wants_online(view.intent(spec.id))
-        else "the coordinator will move it next"
-    )
+    own = placement_state.barred.get(now.owner)
+    if waits := [wait for wait in next_decisions.waits if own is None or wait != in_words(view, own)]:
+        return "cannot leave yet: " + "; ".join(waits)
+    return "; ".join(("leaves next", *next_decisions.decision_sentences[:1]))
 
 
 def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[list[str], list[str]]:
@@ -129,26 +136,21 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
         if node in view.authority.up() or node_intent.eviction is not None
         else [*steps_to_bring_node_up(view, node, decision_time.wall_s)]
     )
-    if member is None:
-        sentences.append("the node has never been up")
-    elif member.record.state != "up":
-        sentences.append(f"the node is down: {proof_sentence(member.record.proof)}")
+    sentences.append(f"{name} {_state_words(view, node, decision_time)}")
+    if member is not None and member.record.state != "up":
+        sentences += [proof_sentence(member.record.proof)] if member.record.proof not in {"", "released"} else []
         attestation = member.record.attestation or attestation_of(member.record)
         if attestation is not None:
             sentences.append(
                 f"{attestation.kind} by {attestation.by} at {attestation.at}"
                 + (f": {attestation.reason}" if attestation.reason else "")
             )
-    elif node in view.suspended_nodes:
-        sentences.append("the node is suspended: it has no lease, and runs no resources until it gets one again")
-    else:
-        sentences.append("the node is up")
     if member is not None and member.record.state == "up" and (suspicion := member.record.suspicion) is not None:
-        author = node_title(view, suspicion.author)
+        author = node_name(view, suspicion.author)
         if suspicion.must_leave:
             sentences.append(f"{author} has ordered the node to leave the cluster")
         else:
-            sentences.append(f"the node is suspected: {author} does not hear it")
+            sentences.append(f"{author} does not hear it, and suspects that it has failed")
     join = view.authority.joins.get(node)
     if join is not None and (why := incompatibility(view, node, join.record.software)):
         sentences.append(f"the node asks for admission, but the cluster cannot admit it: {why}")
@@ -156,31 +158,46 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
         node not in view.authority.up()
         and (node_quarantine := quarantine(view, node, decision_time.wall_s)) is not None
     ):
-        sentences.append(
-            f"the node is in quarantine, because it failed {counted(node_quarantine.failures, 'time')} within an hour"
-        )
+        sentences.append(f"it is in quarantine, because it failed {times(node_quarantine.failures)} within an hour")
         if is_needed(view, node):
             sentences.append("the quorum needs the node, so the cluster admits it in spite of the quarantine")
-    for holds, what in (
+    if node not in view.authority.up() or node in view.suspended_nodes:
+        sentences += ["it is being evicted"] if node_intent.eviction is not None else []
+        sentences += ["it is also paused"] if node_intent.paused else []
+    if (node_intent.drain or node_intent.paused) and not node_intent.stopping and node_intent.eviction is None:
+        remedies.append(f"to let it take groups again: quorate node resume {name}")
+    if node_intent.maintenance is not None and not node_intent.maintenance.has_ended(decision_time.wall_s):
+        why = f": {node_intent.maintenance.reason}" if node_intent.maintenance.reason else ""
+        sentences.append(f"{node_intent.maintenance.author} has set it to maintenance{why}")
+        remedies.append(f"when the work is done: quorate node maintenance {name} --off")
+    coordinator = view.authority.coordinator
+    if coordinator is not None and coordinator.record.node == node and node not in view.suspended_nodes:
+        sentences.append("it is the coordinator of the cluster")
+    return sentences, remedies
+
+
+def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
+    """Return the words that follow the name of the node in the first sentence about it."""
+    intent, member = view.node_intent(node), view.authority.members.get(node)
+    if member is None:
+        return "has never been up"
+    if member.record.state != "up":
+        return f"is down, because {departure_words(member.record, decision_time.when)}"
+    has_groups = any(known.record.owner == node for group, known in view.assignments.items() if group in view.groups)
+    at = decision_time.when(intent.requested_at_s)
+    for holds, words in (
+        (node in view.suspended_nodes, "is suspended: it has no lease, and runs no resources until it gets one again"),
+        (intent.eviction is not None, "is being evicted: its groups move away first, then the cluster removes it"),
+        (intent.stopping, "is stopping: its groups move away first"),
+        (bool(intent.drain) and has_groups, f"is draining, as requested{at}"),
+        (bool(intent.drain), f"takes no groups, because it was drained{at}"),
+        (intent.paused, f"takes no new groups, because it was paused{at}"),
+        (member.record.suspicion is not None, "may have failed"),
         (
-            node_intent.eviction is not None,
-            "the node is being evicted: its groups move away first, then the cluster removes the node",
-        ),
-        (node_intent.stopping, "the node is stopping: its groups move away first"),
-        (bool(node_intent.drain), "a drain was requested: the groups leave the node, and it takes no new groups"),
-        (
-            node_intent.paused and not node_intent.drain,
-            "the node is paused: it takes no new groups, but its present groups continue to run",
+            intent.maintenance is not None and not intent.maintenance.has_ended(decision_time.wall_s),
+            "is in maintenance, so the cluster leaves its groups alone",
         ),
     ):
         if holds:
-            sentences.append(what)
-    if (node_intent.drain or node_intent.paused) and not node_intent.stopping and node_intent.eviction is None:
-        remedies.append(f"let the node take groups again: quorate node resume {name}")
-    if node_intent.maintenance is not None:
-        why = f": {node_intent.maintenance.reason}" if node_intent.maintenance.reason else ""
-        sentences.append(f"{node_intent.maintenance.author} has set the node to maintenance{why}")
-    coordinator = view.authority.coordinator
-    if coordinator is not None and coordinator.record.node == node:
-        sentences.append("the node is the coordinator of the cluster")
-    return sentences, remedies
+            return words
+    return "is up"

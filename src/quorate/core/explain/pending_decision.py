@@ -8,13 +8,15 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
+from quorate.core.explain.arrival import arrival_of
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import cause_sentence, in_words, node_title
+from quorate.core.reasons import in_words, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec, wants_online
+from quorate.model.shown_text import time_span
 
 
 class NextDecisions(LocalValue):
@@ -33,7 +35,7 @@ def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decisio
     waits = [in_words(placement_state.view, reason) for reason in result.waits if reason.code != "failover_limit"]
     start = start_wait(placement_state.view, group, decision_time.wall_s)
     return NextDecisions(
-        tuple(decision_words(placement_state.view, group, decision) for decision in result.decisions),
+        tuple(decision_words(placement_state.view, group, decision, decision_time) for decision in result.decisions),
         tuple(dict.fromkeys([*waits, *([start] if start else [])])),
     )
 
@@ -49,23 +51,22 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:
         return ""
-    most = f" (at most {max(wait.until_s - wall_s, 0):.0f} s more)" if wait.until_s is not None else ""
-    return f"the group waits before it starts: {in_words(view, wait.reason)}{most}"
+    most = f" (it waits at most {time_span(wait.until_s - wall_s)} more)" if wait.until_s is not None else ""
+    return f"{in_words(view, wait.reason)}{most}"
 
 
-def decision_words(view: ClusterView, group: GroupSpec, decision: Decision) -> str:
+def decision_words(view: ClusterView, group: GroupSpec, decision: Decision, decision_time: DecisionTime) -> str:
     """Describe in words a decision that the coordinator has not written into the database yet."""
     made = decision.assignment
     name = "the group" if made.group == group.id else f"group {view.groups[made.group].record.name}"
-    owner, why = node_title(view, made.owner), cause_sentence(made.cause)
-    reasons = "; ".join(in_words(view, reason) for reason in made.reasons)
-    reasons_text = f" ({reasons})" if reasons else ""
+    owner = node_name(view, made.owner)
+    why = "" if made.cause == "created" else f", {arrival_of(view, made, decision_time.when).clause}"
     match made.phase:
         case "stop":
-            return f"{name} will move from {owner} to {node_title(view, made.to)}, because {why}{reasons_text}"
+            return f"{name} will move from {owner} to {node_name(view, made.to)}{why}"
         case "hold":
-            return f"{name} will be put on hold on {owner}, because {why}{reasons_text}"
+            return f"{name} will be put on hold{why}"
         case "choose":
-            return f"{name} will run where the replica with the most changes is, because {why}{reasons_text}"
+            return f"{name} will run where the replica with the most changes is{why}"
         case "run":
-            return f"{name} will run on {owner}, because {why}{reasons_text}"
+            return f"{name} will run on {owner}{why}"

@@ -7,6 +7,7 @@ add a node, because a third node would not vote.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
@@ -14,6 +15,7 @@ from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.membership.quarantine import is_needed, quarantine
 from quorate.core.membership.versions import incompatibility, version_to_install
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
+from quorate.core.placement.choose import place
 from quorate.core.placement.filters import Demands, demands, missing_capacity, rule_against
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_status, voter_name
@@ -24,6 +26,7 @@ from quorate.model.messages.message import with_kind
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
+from quorate.model.shown_text import listed
 
 
 def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
@@ -92,6 +95,13 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
     return [", then ".join(steps) for steps in found if steps]
 
 
+def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
+    """Return what would let another node than `owner` take the group; nothing if one can take it already."""
+    placement = place(placement_state, group, "move", without=frozenset({owner}))
+    against = (reason for reason in placement.against if reason.node != owner)
+    return steps_to_accept_group(placement_state, group, against) if placement.best is None else []
+
+
 def _steps_on_node(placement_state: PlacementState, group: GroupSpec, asked: Demands, node: int) -> list[str]:
     """Return all steps that people must take before `node` can take the group."""
     view = placement_state.view
@@ -132,7 +142,7 @@ def end_of_maintenance(view: ClusterView, group: GroupSpec, owner: int, wall_s: 
     covered = find_maintenance(view, group.id, owner, wall_s)
     if covered is None:
         return ""
-    name = {"group": f" {group.name!r}", "node": f" {node_name(view, owner)}"}.get(covered[0], "")
+    name = {"group": f" {shlex.quote(group.name)}", "node": f" {node_name(view, owner)}"}.get(covered[0], "")
     return f"end the maintenance first: quorate {covered[0]} maintenance{name} --off"
 
 
@@ -217,5 +227,5 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
 
 
 def _names(view: ClusterView, voters: list[int]) -> str:
-    names = ", ".join(voter_name(view, voter) for voter in voters)
+    names = listed([voter_name(view, voter) for voter in voters])
     return with_kind(names) if len(voters) == 1 else f"nodes {names}"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
@@ -11,20 +13,18 @@ from quorate.core.group_run.probation import on_probation
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.group_run.restart_policy import retry_pause_s
 from quorate.core.missing_types import different_versions
-from quorate.core.reasons import node_name, node_title, state_words
+from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.maintenance import ResourceMaintenance
-from quorate.model.messages.message import with_kind
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import (
-    CHANGING_STATES,
     Assignment,
     GroupFact,
     ResourceFact,
     ResourceSpec,
     should_be_online,
 )
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import counted, time_span, times
 
 
 class ResourceExplanation(LocalValue):
@@ -32,6 +32,8 @@ class ResourceExplanation(LocalValue):
 
     resource: str
     group: str
+    detail: str
+    """What the owner reports besides the state, such as the error of a failed resource."""
     why_so: tuple[str, ...]
     waits_for: tuple[str, ...]
     if_it_fails: tuple[str, ...]
@@ -55,7 +57,7 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
     """Explain why the resource is in its state, what it waits for, and what happens if it fails again."""
     known = view.assignments.get(resource.group)
     now = known.record if known is not None else None
-    fact = view.fact(now) if now is not None else None
+    fact = _last_report(view, now) if now is not None else None
     state = fact.resources.get(resource.id) if fact is not None else None
     group = view.groups[resource.group].record.name if resource.group in view.groups else resource.group
     wanted = should_be_online(resource, view.intent(resource.group))
@@ -64,19 +66,29 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
     maintenance = maintained(view, resource.group, decision_time.wall_s).get(resource.id)
     if maintenance is not None:
         why.append(_in_maintenance(maintenance, decision_time))
-        remedies.append(f"when the work is done: quorate resource maintenance {view.resource_name(resource)!r} --off")
+        remedies.append(
+            f"when the work is done: quorate resource maintenance {shlex.quote(view.resource_name(resource))} --off"
+        )
     if versions := different_versions(view).get(resource.type):
         why.append(f"the nodes have different versions of its type {resource.type}: {versions}")
         remedies.append(f"install the same version of the resource type {resource.type} on every node")
     return ResourceExplanation(
         resource.name,
         group,
+        state.detail if state is not None else "",
         tuple(why),
         tuple(_waits(view, resource, now, fact, decision_time, remedies, wanted=wanted)),
         tuple(_if_it_fails(view, resource, state, decision_time)),
-        tuple(_failures(view, resource)),
+        tuple(_failures(view, resource, state.detail if state is not None else "")),
         tuple(dict.fromkeys(remedies)),
     )
+
+
+def _last_report(view: ClusterView, now: Assignment) -> GroupFact | None:
+    """Return the last report of the owner if it is up, also from before the order to stop."""
+    known = view.facts.get((now.owner, now.group))
+    is_valid = known is not None and known.record.incarnation == now.incarnation and view.owner_is_up(now)
+    return known.record if known is not None and is_valid else None
 
 
 def _why(
@@ -90,16 +102,18 @@ def _why(
     wanted: bool,
 ) -> list[str]:
     own = view.intent(resource.group).own_states.get(resource.id)
-    asked = "requested for this resource" if own is not None else f"requested for the whole group {group}"
-    sentences = [f"the desired state is {'online' if wanted else 'offline'}, {asked}"]
+    sentences = [] if wanted else ["it is stopped on request" if own is not None else "its group is stopped"]
     if now is None:
-        return [*sentences, f"group {group} has no owner"]
-    owner = node_name(view, now.owner)
-    if state is None:
-        sentences.append(f"{with_kind(owner)} has not reported the state of the resource yet")
-    else:
-        detail = f": {state.detail}" if state.detail else ""
-        sentences.append(f"on {with_kind(owner)}, the resource {state_words(state.working_state)}{detail}")
+        return [*sentences, "its group has no node"]
+    if not view.owner_is_up(now):
+        sentences.append(f"its group has lost its node {node_name(view, now.owner)}")
+        remedies.append(f"see what the group waits for: quorate explain group {shlex.quote(group)}")
+    elif now.owner in view.lapsed_nodes:
+        sentences.append("its node has no lease")
+    elif state is None:
+        sentences.append(f"{node_name(view, now.owner)} has not reported its state yet")
+    elif state.state in {"cannot_here", "cannot_anywhere"}:
+        sentences.append("it cannot run on " + ("this node" if state.state == "cannot_here" else "any node"))
     if state is not None and (words := check_words(resource, state)):
         sentences.append(f"the health check {resource.health_check} {words}")
         remedies += (
@@ -118,7 +132,11 @@ def _why(
     if state is not None and state.flags.embedded:
         sentences.append(f"something inside the resource failed: {state.flags.embedded}")
     if not wanted:
-        remedies.append(f"quorate resource start {view.resource_name(resource)!r}")
+        remedies.append(
+            f"quorate resource start {shlex.quote(view.resource_name(resource))}"
+            if own is not None
+            else f"quorate group start {shlex.quote(group)}"
+        )
     return sentences
 
 
@@ -143,44 +161,41 @@ def _waits(
 ) -> list[str]:
     """Return what prevents the resource from reaching its desired state."""
     state = fact.resources.get(resource.id) if fact is not None else None
-    if not wanted or (state is not None and (state.state == "online" or state.is_spare)) or now is None:
+    if now is not None and now.is_moving:
+        return ["its group is moving" + (f" to {node_name(view, now.to)}" if now.to else "")]
+    if not wanted or now is None or not view.owner_is_up(now):
+        return []
+    if state is not None and (state.state == "online" or state.is_spare):
         return []
     sentences: list[str] = []
     owner = node_name(view, now.owner)
     if now.phase == "hold":
-        sentences.append(f"the group is on hold on {with_kind(owner)}")
-        remedies.append(f"find the reason: quorate explain group {view.groups[resource.group].record.name!r}")
-    elif now.is_moving:
-        sentences.append(f"the group moves from {with_kind(owner)} to {node_title(view, now.to)}")
-    if state is not None and state.state in CHANGING_STATES:
-        sentences.append(f"{with_kind(owner)} is starting or stopping the resource")
+        remedies.append(
+            f"find the reason: quorate explain group {shlex.quote(view.groups[resource.group].record.name)}"
+        )
+        return ["its group is on hold"]
     missing = missing_providers(view, resource, fact)
     if missing:
-        sentences.append(f"the resource depends on {missing}, which is not online yet")
+        sentences.append(f"it depends on {missing}, which is not online")
     if view.node_intent(now.owner).paused:
-        sentences.append(f"{with_kind(owner)} is paused, so no resource starts there")
+        sentences.append(f"{owner} is paused, so no resource starts there")
         remedies.append(f"quorate node resume {owner}")
     start = start_wait(view, view.groups[resource.group].record, decision_time.wall_s)
     if start:
-        sentences.append(start)
+        sentences.append(f"its group cannot start: {start}")
     if state is not None and state.restart_at_s:
-        sentences.append(f"the delay before {planned_restart(resource, state, decision_time.wall_s)}")
+        sentences.append(f"it waits for {planned_restart(resource, state, decision_time.wall_s)}")
     if state is not None and state.retry_at_s:
-        sentences.append(
-            f"the next try to start the resource, in {max(state.retry_at_s - decision_time.wall_s, 0):.0f} s"
-        )
+        sentences.append(f"the next try is in {time_span(state.retry_at_s - decision_time.wall_s)}")
     if state is not None and state.exhausted:
-        remedies.append(
-            "correct the cause, then start it at once and reset its counts: "
-            f"quorate resource start {view.resource_name(resource)!r}"
-        )
+        remedies.append(f"fix the error, then run: quorate resource start {shlex.quote(view.resource_name(resource))}")
     return sentences
 
 
 def planned_restart(resource: ResourceSpec, state: ResourceFact, wall_s: float) -> str:
     """Return which restart of a failed resource is next, and when it is due."""
     left_s = max(state.restart_at_s - wall_s, 0)
-    return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {left_s:.0f} s"
+    return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {time_span(left_s)}"
 
 
 def _if_it_fails(
@@ -190,30 +205,32 @@ def _if_it_fails(
     sentences: list[str] = []
     spent = state.restarts if state is not None else 0
     left = max(resource.restart_threshold - spent, 0)
-    period = f"within {resource.restart_period_ms / 1000:g} s" if resource.restart_period_ms else "in total"
+    period = f" within {time_span(resource.restart_period_ms / 1000)}" if resource.restart_period_ms else ""
     if resource.restart_action == 0:
-        sentences.append("the cluster does not restart the resource (restart_action 0)")
-    elif state is not None and state.exhausted:
+        sentences.append("the cluster does not restart it, because its restart_action forbids that")
+    elif (state is not None and state.exhausted) or not left:
         sentences.append("no restarts are left on this node")
     else:
-        sentences.append(f"restarts left on this node: {left} of {resource.restart_threshold} {period}")
-    if resource.restart_action == 2 and resource.critical:
+        rest = f"; {left} of these restarts {'is' if left == 1 else 'are'} left" if spent else ""
+        sentences.append(f"it is restarted on its node, at most {times(resource.restart_threshold)}{period}{rest}")
+    if not resource.critical:
+        sentences.append("it is not critical, so the group keeps running without it")
+    elif resource.restart_action == 2 and on_probation(view, resource):
+        sentences.append("it is on probation: it has never worked with these settings, so it causes no failover")
+    elif resource.restart_action == 2:
         stays = _is_at_failover_limit(view, resource.group, decision_time)
-        then = "stays, because it has reached its failover limit" if stays else "moves to another node"
-        sentences.append(f"after that the group {then}")
-    elif not resource.critical:
-        sentences.append("the resource is not critical, so the group runs without it")
+        sentences.append(
+            "the group stays, because it has reached its failover limit"
+            if stays
+            else "after that, the group moves to another node, if one can take it"
+        )
     elif resource.restart_action == 1:
-        sentences.append("after that the resource stays failed on this node (restart_action 1)")
+        sentences.append("the group stays, because the restart_action of the resource allows no failover")
     if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
         first_s, most_s = retry_pause_s(resource, 0), resource.retry_period_on_failure_ms / 1000
-        pauses = f"after {first_s:g} s, doubling to {most_s:g} s" if first_s < most_s else f"every {most_s:g} s"
-        sentences.append(f"while the resource stays failed, the cluster keeps trying: {pauses}")
-    if on_probation(view, resource):
-        sentences.append(
-            "the resource is on probation, because it has never been online with its present configuration: "
-            "it cannot cause a failover"
-        )
+        first, most = time_span(first_s), time_span(most_s)
+        pauses = f"after {first}, and in the end every {most}" if first_s < most_s else f"every {most}"
+        sentences.append(f"while it is down, the cluster tries again {pauses}")
     return sentences
 
 
@@ -224,20 +241,16 @@ def _is_at_failover_limit(view: ClusterView, group: str, decision_time: Decision
     return len(recent_failovers(view, spec.record, now.record, decision_time)) >= failover_limit(view, spec.record)
 
 
-def _failures(view: ClusterView, resource: ResourceSpec) -> list[str]:
-    """Return the failures of the resource that each node has recorded."""
+def _failures(view: ClusterView, resource: ResourceSpec, told: str) -> list[str]:
+    """Return the failures of the resource that each node has recorded. `told` is an error that was named already."""
     sentences: list[str] = []
     for node, report in view.reports_about(resource.group):
         state = report.resources.get(resource.id)
         if state is None or not (state.failures or state.last_failure):
             continue
-        if not state.failures:
-            sentences.append(
-                f"{node_title(view, node)}: no failures are counted; the last failure: {state.last_failure}"
-            )
-            continue
-        cleared = report.clear_failures != view.intent(resource.group).clear_failures
-        void = " (the counts have been reset since then)" if cleared else ""
-        last = f", the last one: {state.last_failure}" if state.last_failure else ""
-        sentences.append(f"{node_title(view, node)}: {counted(state.failures, 'failure')}{void}{last}")
+        is_counted = state.failures and report.clear_failures == view.intent(resource.group).clear_failures
+        count = counted(state.failures, "failure") if is_counted else "earlier failures"
+        error = ", with the same error" if state.last_failure == told else f", last error: {state.last_failure}"
+        sentences.append(f"{count} on {node_name(view, node)}{error if state.last_failure else ''}")
+        told = state.last_failure or told
     return sentences

@@ -195,7 +195,9 @@ def _asked_to_leave(
     node_intent = view.node_intent(now.owner)
     if not (node_intent.stopping or node_intent.drain or node_intent.eviction is not None):
         return None
-    why = Reason(code="node_draining", node=now.owner)
+    why = Reason(code="node_stopping" if node_intent.stopping else "node_draining", node=now.owner)
+    if node_intent.eviction is not None:
+        why = Reason(code="node_evicted_soon", node=now.owner)
     if group.locked_from_moving and not node_intent.stopping and node_intent.eviction is None:
         return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
     locked = _locked(view, group, view.fact(now))

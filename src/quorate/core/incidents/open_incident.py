@@ -4,19 +4,29 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
+from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.lapses import has_reached_limit, why_killed
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.reasons import node_name, node_title
-from quorate.model.incident import Incident, IncidentCause, IncidentEntry, PhaseDurations
+from quorate.model.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
 from quorate.model.lapses import Resumption
 from quorate.model.messages.events import STEPS
-from quorate.model.messages.message import filled, with_kind
-from quorate.model.shown_text import counted, readable
+from quorate.model.messages.message import filled
+from quorate.model.shown_text import counted, listed
 
 EACH_GROUP_UP_TO = 20
 """If an incident has more groups than this, its timeline has only the first and the last entry of each kind of step."""
+MOST_NAMED: Final = 3
+"""The sentence of an incident only counts the groups with the same outcome if there are more than so many."""
+_OUTCOMES: Final[dict[IncidentOutcome, str]] = {
+    "on_hold": "went on hold",
+    "failed": "stayed down",
+    "offline": "stayed down on request",
+    "next_owner_failed": "lost the next node, too",
+    "not_finished": "had not recovered when this was recorded",
+}
 
 
 class Timeline:
@@ -58,29 +68,40 @@ def failure(subject: str, detail: str) -> str:
     return f"resource {subject} failed{description}"
 
 
-def outcome_of(view: ClusterView, affected_groups: list[AffectedGroup]) -> str:
-    """Return a short summary of what happened to the groups of an incident."""
-    if not affected_groups:
-        return "no group was affected"
-    online = [affected_group for affected_group in affected_groups if affected_group.outcome == "online"]
-    description: list[str] = []
-    if online:
-        owners = sorted({affected_group.owner for affected_group in online})
-        names = ", ".join(node_name(view, node) for node in owners)
-        where = with_kind(names) if len(owners) == 1 else f"nodes {names}"
-        description.append(f"{_groups(online)} {'is' if len(online) == 1 else 'are'} online on {where}")
-    for outcome in dict.fromkeys(one.outcome for one in affected_groups if one.outcome != "online"):
-        found = [affected_group for affected_group in affected_groups if affected_group.outcome == outcome]
-        description.append(f"{_groups(found)}: {readable(outcome)}")
-    return "; ".join(description)
+def outcome_of(view: ClusterView, affected_groups: list[AffectedGroup], began_s: float) -> list[str]:
+    """Return what became of the groups of an incident. A time is named only for groups that are online again."""
+    found: list[str] = []
+    if online := [one for one in affected_groups if one.outcome == "online"]:
+        length_s = max(one.done_s or began_s for one in online) - began_s
+        found.append(f"{_online_on(view, online)}, {length_s:.2f} s after the failure")
+    for outcome, words in _OUTCOMES.items():
+        if others := [one for one in affected_groups if one.outcome == outcome]:
+            tried = list(others[0].failed_on) if len(others) == 1 else []
+            also = f": it failed on {_nodes(view, tried)}, too" if tried else ""
+            found.append(f"{_groups(others)} {words}{also}")
+    return found
+
+
+def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
+    """Return where the groups are online. Each group that is named stands beside its own node."""
+    by_node: dict[int, list[AffectedGroup]] = {}
+    for one in online:
+        by_node.setdefault(one.owner, []).append(one)
+    if len(online) > MOST_NAMED:
+        return f"{_groups(online)} are online on {_nodes(view, list(by_node))}"
+    (node, first), *others = by_node.items()
+    return listed(
+        [
+            f"{_groups(first)} {'is' if len(first) == 1 else 'are'} online on {node_title(view, node)}",
+            *(f"{_groups(groups)} on {node_title(view, other)}" for other, groups in others),
+        ]
+    )
 
 
 def _groups(affected_groups: list[AffectedGroup]) -> str:
-    if len(affected_groups) <= 3:
-        return ("group " if len(affected_groups) == 1 else "groups ") + ", ".join(
-            affected_group.name for affected_group in affected_groups
-        )
-    return f"{len(affected_groups)} groups"
+    if len(affected_groups) > MOST_NAMED:
+        return f"{len(affected_groups)} groups"
+    return ("group " if len(affected_groups) == 1 else "groups ") + listed([one.name for one in affected_groups])
 
 
 GROUPS_KEPT = 500
@@ -152,6 +173,9 @@ class OpenIncident:
     def record(self, view: ClusterView, now_s: float, wall_s: float) -> Incident:
         """Return the record of the incident for the database, after the incident has ended."""
         affected_groups = list(self.affected_groups.values())
+        for one in affected_groups:
+            if self.detail:  # the sentence of the incident has the error
+                one.why = one.why.replace(f": {self.detail}", "")
         detect_ms = round(1000 * (self.detected_s - self.began_s))
         each = [
             (affected_group, affected_group.durations(detect_ms, self.detected_s)) for affected_group in affected_groups
@@ -168,8 +192,8 @@ class OpenIncident:
         return Incident(
             id=self.id,
             cause=self.cause,
-            node=self.node,
-            sentence=self._sentence(view, last_s - self.began_s),
+            nodes=self._nodes(),
+            sentence=self._sentence(view),
             began_s=wall_s - (now_s - self.began_s),
             duration_ms=round(1000 * (last_s - self.began_s)),
             durations=longest,
@@ -178,15 +202,24 @@ class OpenIncident:
             timeline=self.timeline.entries(self.began_s),
         )
 
-    def _sentence(self, view: ClusterView, length_s: float) -> str:
+    def _nodes(self) -> tuple[int, ...]:
+        """Return the nodes that the incident is about. After the loss of a node, others may just have waited for it."""
+        further = {
+            "node_lost": [],
+            "suspension": list(self.resumed),
+            "resource_failed": [node for one in self.affected_groups.values() for node in one.failed_on],
+        }
+        return tuple(sorted({self.node, *self.lost, *further[self.cause]}))
+
+    def _sentence(self, view: ClusterView) -> str:
         """Return what happened and, after a semicolon, what became of the groups."""
         frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
-        outcomes = [f"{outcome_of(view, others)}, {length_s:.2f} s after the failure"] if others else []
+        outcomes = outcome_of(view, others, self.began_s)
         if frozen:
             suspended = f"{counted(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
             outcomes.insert(0, f"{suspended} and went on" if others else f"{suspended}, none was restarted")
-        return "; ".join((self._cause(view), *(outcomes or [outcome_of(view, [])])))
+        return "; ".join((self._cause(view), *(outcomes or ["no group was affected"])))
 
     def _cause(self, view: ClusterView) -> str:
         if self.cause == "resource_failed":
@@ -205,5 +238,5 @@ def _nodes(view: ClusterView, nodes: list[int]) -> str:
     return (
         node_title(view, nodes[0])
         if len(nodes) == 1
-        else f"nodes {', '.join(node_name(view, n) for n in sorted(nodes))}"
+        else f"nodes {listed([node_name(view, n) for n in sorted(nodes)])}"
     )

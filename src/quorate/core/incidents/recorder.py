@@ -23,7 +23,7 @@ from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.network.discovery import timings_of
 from quorate.core.reasons import in_words, node_name, proof_sentence
 from quorate.model import keys
-from quorate.model.base import MutableState
+from quorate.model.base import MutableState, replace
 from quorate.model.incident import Incident
 from quorate.model.lapses import Resumption
 from quorate.model.membership import MemberRecord
@@ -307,9 +307,10 @@ class IncidentRecorder:
         spec = view.groups[group].record
         own_id = self._free_id(view.facts[(owner, group)].revision)
         made = OpenIncident(own_id, "resource_failed", owner, detail, began_s, now_s, subject)
-        name, proof_text = node_name(view, owner), f": {detail}" if detail else ""
-        made.timeline.add(began_s, name, "failed", resource=subject, detail=proof_text)
-        made.timeline.add(now_s, name, "gave_up", group=spec.name, reason=in_words(view, fact.gives_up))
+        name = node_name(view, owner)
+        why = replace(fact.gives_up, detail="") if detail and detail in fact.gives_up.detail else fact.gives_up
+        made.timeline.add(began_s, name, "failed", resource=subject)
+        made.timeline.add(now_s, name, "gave_up", group=spec.name, reason=in_words(view, why))
         self._given_up[group] = number
         made.add_group(AffectedGroup(group, spec.name, owner, owner, now_s, number, gave_up_s=now_s))
         del self._failing[group]

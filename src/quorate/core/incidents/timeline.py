@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import in_words
+from quorate.core.reasons import in_past, in_words
 from quorate.model.base import MutableState
 from quorate.model.incident import IncidentGroup, IncidentOutcome, PhaseDurations
 from quorate.model.resources.workload import is_as_desired, wants_online
 
 STAYS_S = 5.0
 """Seconds without a new decision after which a group that was given up or is on hold counts as settled."""
+_TOLD = frozenset({"owner_lost", "excluded_this_round", "by_number"})
+"""Reasons that add nothing to the sentence of the incident."""
 
 
 class AffectedGroup(MutableState):
@@ -35,6 +37,8 @@ class AffectedGroup(MutableState):
     done_s: float | None = None
     outcome: IncidentOutcome = "not_finished"
     why: str = ""
+    failed_on: tuple[int, ...] = ()
+    """The further nodes that gave the group up during the incident."""
 
     @property
     def done(self) -> bool:
@@ -75,11 +79,14 @@ class AffectedGroup(MutableState):
         elif now.phase == "hold":
             self.on_hold_since_s = now_s if self.on_hold_since_s is None else self.on_hold_since_s
             if now_s >= self.on_hold_since_s + STAYS_S:
-                self.end("on_hold", self.on_hold_since_s, "; ".join(in_words(view, reason) for reason in now.reasons))
+                why = "; ".join(in_past(view, reason) for reason in now.reasons if reason.code not in _TOLD)
+                self.end("on_hold", self.on_hold_since_s, why)
         elif not view.owner_is_up(now) or fact is None or now.is_moving:
             pass  # the group is not settled, because no owner runs it yet
         elif fact.gives_up is not None:
             event_codes += ["failed_again"] if self.gave_up_s is None else []
+            if self.gave_up_s is None and self.owner not in (self.former, *self.failed_on):
+                self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
             if now_s >= self.gave_up_s + STAYS_S:
                 self.end("failed", self.gave_up_s, in_words(view, fact.gives_up))

@@ -103,7 +103,9 @@ def _why(applied: list[Rule], able: list[int], order: list[int], rank: int) -> R
     other = order[0] if rank else order[1]
     for rule in applied:
         if rule.numbers[at] != rule.numbers[other]:
-            return rule.make_reason(node, rule.numbers[at])
+            reason = rule.make_reason(node, rule.numbers[at])
+            is_worse = rank and reason.code in {"fewest_groups", "fewest_owned"}
+            return Reason(code="more_groups", node=node, detail=str(able[other])) if is_worse else reason
     return Reason(code="by_number", node=node)
 
 

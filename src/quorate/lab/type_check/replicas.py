@@ -185,7 +185,7 @@ class ReplicaTrial:
     def explain(self) -> str:
         """Return why the group does not run, according to the cluster."""
         found = decode(encode(self._scenario.ask("explain", "group", self._group)), GroupExplanation)
-        return "; ".join((*found.why_not_running, *found.waits_for)) or found.state
+        return "; ".join((found.headline, *found.why_not_running, *found.waits_for))
 
     def _owner(self) -> str:
         self._scenario.until("the group is online", lambda: self._show().state == "online", READY_LIMIT_S)

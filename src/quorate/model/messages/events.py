@@ -227,9 +227,7 @@ STEPS: Final[Messages] = {
         cause="Somebody deleted the group during the incident. The line of this step does not begin with the "
         "name of a node.",
     ),
-    "failed": Message(
-        "resource {resource} fails{detail:[: DETAIL]}", cause="The incident began when this resource failed."
-    ),
+    "failed": Message("resource {resource} fails", cause="The incident began when this resource failed."),
     "failed_again": Message(
         "cannot run group {group} either",
         cause="A resource of the group failed on the next owner, too.",

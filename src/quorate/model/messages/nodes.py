@@ -172,7 +172,7 @@ PROBLEMS: Final[Messages] = {
         remedy="give the address of this machine in {prefix}, with the prefix length",
     ),
     "network_missing": Message(
-        "this machine has no address on network {network} ({prefix})",
+        "the address of this machine on network {network} ({prefix}) was not given",
         cause="The nodes send their heartbeats on this network, so a new node needs an address there.",
         remedy="connect this machine to that network. If it gets its address later: --network "
         "{network!q}=ADDRESS/PREFIX --no-check",

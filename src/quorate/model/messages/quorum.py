@@ -103,13 +103,13 @@ PROBLEMS: Final[Messages] = {
         remedy="give no storage, or choose node_and_disk_majority",
     ),
     "store_no_further_loss": Message(
-        "the cluster does not survive the loss of another voter (voters that are up: {up} of {voters})",
-        cause="If another voter is lost, the cluster cannot be changed, and no group fails over.",
+        "the cluster does not survive the loss of another voter (voters up: {up} of {voters})",
+        cause="If another node with a vote is lost, the others cannot renew their leases, and all groups stop.",
         remedy="{steps:start the voters that are down, or add a node or a witness host}",
     ),
     "store_without_majority": Message(
-        "too few voters are up ({up} of {voters}, needed: {needed}): the cluster cannot be changed, and no group fails "
-        "over",
+        "too few voters are up ({up} of {voters}, needed: {needed}): the cluster cannot be changed, and all groups "
+        "stop unless all nodes still hear each other",
         cause="The cluster database accepts changes only if a majority of the voters is up.",
         remedy="{steps:start the nodes that are down: systemctl start quorate}",
     ),

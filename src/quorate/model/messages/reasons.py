@@ -15,24 +15,24 @@ REASONS: Final[Messages] = {
         cause="The whole cluster was down. The group is on hold until somebody brings it online.",
     ),
     "already_there": Message(
-        "the group is already on {node!n}",
+        "the group is already on {node}",
         cause="Somebody requested a move of the group to the node on which the group already is.",
     ),
     "anti_affinity": Message(
-        "{node!n}{place:[, or its PLACE,]} already has a group of the same anti-affinity class ({subject:CLASS})",
+        "{node}{place:[, or its PLACE,]} already has a group of the same anti-affinity class ({subject:CLASS})",
         cause="Groups with a common name in `anti_affinity_class_names` are kept apart. PLACE is the place that such "
         "groups must not share, for example a site. If the classes are enforced, the node cannot take the group.",
     ),
     "asked_for": Message(
-        "the group should be online on request, and {node!n} can take it",
+        "the group should be online on request, and {node} can take it",
         cause="The group was on hold because of a setting, and somebody brought it online.",
     ),
     "by_number": Message(
-        "no rule prefers another node to {node!n}, so the node with the lowest number comes first",
-        cause="No placement rule prefers one of these two nodes, so their numbers decide.",
+        "{node} is one of several equally good nodes",
+        cause="No placement rule prefers one of these nodes, so the one with the lowest number comes first.",
     ),
     "cannot_come_online_here": Message(
-        "resource {subject:RESOURCE} cannot come online on this node: {detail}",
+        "resource {subject:RESOURCE} cannot come online on this node{because:[: DETAIL]}",
         cause="The resource needs something that this node does not have. The group moves to another node.",
     ),
     "cold_start_off": Message(
@@ -40,77 +40,77 @@ REASONS: Final[Messages] = {
         cause="The whole cluster was down. The group is on hold until somebody brings it online.",
     ),
     "companions_elsewhere": Message(
-        "the other groups of the same affinity class ({subject:CLASS}) are not on {node!n}",
+        "the other groups of the same affinity class ({subject:CLASS}) are not on {node}",
         cause="Groups with a common name in `affinity_class_names` are kept together. If the group has "
         "`affinity_enforced`, this node cannot take the group.",
     ),
     "companions_here": Message(
-        "{node!n} has a group of the same affinity class ({subject:CLASS})",
+        "{node} has a group of the same affinity class ({subject:CLASS})",
         cause="Groups with a common name in `affinity_class_names` are kept together.",
     ),
     "destination_lost": Message(
-        "the target of the move cannot take the group any more, so the group goes to {node!n}",
+        "the target of the move cannot take the group any more, so the group goes to {node}",
         cause="The target changed while the group was stopping on its former owner. For example, the target "
         "failed or was paused.",
     ),
     "drain_limit": Message(
-        "the largest number of groups (drain_limit) is already leaving {node!n}",
+        "the largest number of groups (drain_limit) is already leaving {node}",
         cause="The group leaves the node as soon as another group has left it.",
     ),
     "drain_over": Message(
-        "the drain of {node!n} is over, and its groups return to it",
+        "the drain of {node} is over, and its groups return to it",
         cause="Somebody resumed the node, and requested that the groups from before the drain return to it.",
     ),
     "drain_target": Message(
-        "{node!n} is the target of the drain",
+        "{node} is the target of the drain",
         cause="The request to drain the former owner named this node.",
     ),
     "excluded_this_round": Message(
-        "{node!n} is the node that the group leaves",
+        "{node} is the node that the group leaves",
         cause="The group has to leave this node, so the cluster is looking for another one.",
     ),
     "failback_barred": Message(
-        "the group should return to {node!n}, but the present places of other groups prevent it",
+        "the group should return to {node}, but the present places of other groups prevent it",
         cause="The node lacks capacity, or has groups from which this group is kept apart. The next reason in "
         "the list names the obstacle.",
     ),
     "failback_one_by_one": Message(
-        "another group is returning to {node!n} now",
+        "another group is returning to {node} now",
         cause="Groups return to a node one after the other.",
     ),
     "failback_stable": Message(
-        "the group returns to {node!n} after that node has been up for {detail:NUMBER} s",
+        "the group returns to {node} after that node has been up for {detail:NUMBER} s",
         cause="The property `failback_stable_s` of the group delays its return.",
     ),
     "failback_window": Message(
-        "the group returns to {node!n} only during these hours: {detail:HOURS}",
+        "the group returns to {node} only during these hours: {detail:HOURS}",
         cause="The properties `failback_window_start` and `failback_window_end` of the group are set.",
     ),
     "failed_there": Message(
-        "the group failed on {node!n}, and {node!n} has not restarted since then",
+        "the group failed on {node}, which has not restarted since then",
         cause="The group does not return to this node by itself, because it would probably fail again.",
     ),
     "failover_limit": Message(
-        "the group has reached its limit of failovers within the period: {detail:NUMBER}",
+        "the group has reached its limit of failovers ({detail:NUMBER})",
         cause="The group moved too often because of failures (`failover_threshold`, `failover_period_h`). The "
         "group stays on its owner, which tries again and again, until the period is over or somebody brings it online.",
     ),
     "failure_not_counted": Message(
-        "the cluster is still recording the last failure of {node!n}",
+        "the cluster is still recording the last failure of {node}",
         cause="The node asks to be admitted. The coordinator first records the last failure of the node, and "
         "then admits the node if it is not in quarantine.",
     ),
     "fewest_groups": Message(
-        "other groups that should be online on {node!n}: {detail:NUMBER} (fewer is better)",
-        cause="The properties of the group prefer no node, so the groups are spread evenly.",
+        "{node} has the fewest groups",
+        cause="The properties of the group prefer no node, so the groups that should be online are spread evenly.",
     ),
     "fewest_owned": Message(
-        "other groups that {node!n} owns, online or offline: {detail:NUMBER} (fewer is better)",
+        "{node} has the fewest groups, including offline ones",
         cause="Several nodes have the same number of groups that should be online. Therefore the node that owns "
         "the fewest groups is chosen.",
     ),
     "fullness": Message(
-        "{node!n} would be {detail:PERCENT} full with the group (less is better)",
+        "{node} would be {detail:PERCENT} full with the group",
         cause="The group has a `demand`. For each node, the cluster compares the quantity of which the node has "
         "the least left, for example memory.",
     ),
@@ -120,49 +120,53 @@ REASONS: Final[Messages] = {
         "carried out.",
     ),
     "in_site": Message(
-        "{node!n} is in the preferred site ({subject:SITE})",
+        "{node} is in the preferred site ({subject:SITE})",
         cause="The group or the cluster has a `preferred_site`. If `preferred_site` is not set, the site of the "
         "last owner is preferred.",
     ),
     "kept_apart": Message(
-        "{node!n} has no other group of the same anti-affinity class ({subject:CLASS})",
+        "{node} has no other group of the same anti-affinity class ({subject:CLASS})",
         cause="Groups with a common name in `anti_affinity_class_names` are kept apart.",
     ),
     "lacks_capacity": Message(
-        "{node!n} has too little {subject:QUANTITY}: {detail}",
+        "{node} has too little {subject:QUANTITY}: {detail}",
         cause="The `demand` of the group is larger than the free part of the node's `capacity`.",
     ),
     "locked_from_moving": Message(
         "locked_from_moving is set: the cluster does not move the group",
         cause="The group still moves if its node fails, is stopped or is evicted.",
     ),
+    "more_groups": Message(
+        "{node} has more groups than {best:BEST NODE}",
+        cause="The properties of the group prefer no node, so the groups are spread evenly.",
+    ),
     "move_cancelled": Message(
         "{subject:USER} cancelled the move",
         cause="The group stays on its node, or starts there again.",
     ),
     "move_queued": Message(
-        "the requested move{to:[ to node NODE]} waits until it is possible",
+        "the requested move{to:[ to NODE]} waits until it is possible",
         cause="The move was requested with the option to wait. The next reason in the list says what prevents "
         "the move now.",
     ),
     "move_requested": Message(
-        "{subject:USER} requested a move{to:[ to node NODE]}{because:[: REASON]}",
+        "{subject:USER} requested a move{to:[ to NODE]}{because:[: REASON]}",
         cause="The next reason in the list says why the group moved to this node, or why the group did not move.",
     ),
     "start_requested": Message(
-        "{node!n} could not run the group when {subject:USER} brought it online{because:[: REASON]}",
+        "{node} could not run the group when {subject:USER} brought it online{because:[: REASON]}",
         cause="The group belonged to this node. For example, a program of the group is missing there.",
     ),
     "moved_by_hand": Message(
-        "somebody moved the group, and {node!n} has not restarted since then",
+        "somebody moved the group, and {node} has not restarted since then",
         cause="The group does not return to this preferred owner by itself, so that the move is not undone.",
     ),
     "named_by_request": Message(
-        "the request for the move names {node!n}",
+        "the request for the move names {node}",
         cause="Somebody chose the target of the move.",
     ),
     "nearby": Message(
-        "other groups of the same class in the {subject:PLACE} of {node!n}: {detail:NUMBER} (fewer is better)",
+        "the {subject:PLACE} of {node} has {others:NUMBER other groups} of the same class",
         cause="Groups of the same anti-affinity class or spread class run in different sites if possible, otherwise in "
         "different racks or chassis.",
     ),
@@ -171,71 +175,71 @@ REASONS: Final[Messages] = {
         cause="Only a forecast has this reason. After the assumed failure, too few voters would be up.",
     ),
     "no_preferred_owner": Message(
-        "{node!n} is not a preferred owner",
+        "{node} is not a preferred owner",
         cause="The group has `preferred_owners`, and runs on another node only if no preferred owner can take "
         "the group.",
     ),
     "node_down": Message(
-        "{node!n} is down",
+        "{node} is down",
         cause="A node that is down takes no groups.",
     ),
     "node_draining": Message(
-        "a drain of {node!n} was requested",
+        "{node} is drained",
         cause="All groups leave the node, and it takes no groups until it is resumed.",
     ),
     "node_evicted_soon": Message(
-        "{node!n} is being evicted",
+        "{node} is being evicted",
         cause="All groups leave the node. Then the cluster removes the node for good.",
     ),
     "node_in_maintenance": Message(
-        "{detail:USER} has set {node!n} to maintenance",
+        "{node} is in maintenance, set by {detail:USER}",
         cause="The node takes no groups until the maintenance ends.",
     ),
     "node_paused": Message(
-        "{node!n} is paused",
+        "{node} is paused",
         cause="The node takes no groups until it is resumed. Its present groups continue to run.",
     ),
     "node_quarantined": Message(
-        "{node!n} is in quarantine (failures within an hour: {detail:NUMBER})",
+        "{node} is in quarantine (failures within an hour: {detail:NUMBER})",
         cause="The node failed too often (`quarantine_threshold`). It is not admitted until `quarantine_duration_s` "
         "has passed, unless the quorum needs it.",
     ),
     "node_stopping": Message(
-        "{node!n} is stopping",
+        "{node} is stopping",
         cause="All groups leave the node before its service ends.",
     ),
     "failed_longest_ago": Message(
-        "the group has failed on every possible node, and on {node!n} the longest time ago",
+        "the group has failed on every possible node, and on {node} the longest time ago",
         cause="A group that fails everywhere tries the nodes in turn, so that it finds one that was repaired.",
     ),
     "not_failed_there": Message(
-        "{node!n} is the only possible node on which the group has not failed yet",
+        "{node} is the only possible node on which the group has not failed yet",
         cause="Nodes on which the group has failed within the failover period are tried last.",
     ),
     "not_listed": Message(
-        "{node!n} does not belong to the cluster",
+        "{node} does not belong to the cluster",
         cause="The node asks to be admitted, but it was never added, or it was evicted.",
     ),
     "not_possible_owner": Message(
-        "{node!n} is not a possible owner of resource {subject:RESOURCE}",
+        "{node} is not a possible owner of resource {subject:RESOURCE}",
         cause="The resource has a list of possible owners, and the node is not in it.",
     ),
     "has_every_change": Message(
-        "the replica of resource {subject:RESOURCE} on {node!n} has every acknowledged change",
+        "the replica of resource {subject:RESOURCE} on {node} has every acknowledged change",
         cause="The former owner was lost, or the group has moved. Of all replicas that have everything, the one on the "
         "best node becomes primary.",
     ),
     "primary_missing": Message(
-        "only the replica of resource {subject:RESOURCE} on {node!n} has every acknowledged change",
+        "only the replica of resource {subject:RESOURCE} on {node} has every acknowledged change",
         cause="This primary worked alone, because no other replica followed it. The group waits for this node.",
     ),
     "replicas_missing": Message(
-        "acknowledged changes of resource {subject:RESOURCE} may be only on {node!n}, or on {detail:NODES}",
+        "acknowledged changes of resource {subject:RESOURCE} may be only on {node}, or on {detail:NODES}",
         cause="The replicas that have answered may lack changes. The group waits until the former primary answers, or "
         "the replicas on these nodes.",
     ),
     "replica_data_lost": Message(
-        "the data of resource {subject:RESOURCE} on {node!n} are missing, or older than they were",
+        "the data of resource {subject:RESOURCE} on {node} are missing, or older than they were",
         cause="The disk is not mounted, the data were deleted or replaced, or the disk was put back to an older copy. "
         "This replica cannot become primary.",
     ),
@@ -249,34 +253,34 @@ REASONS: Final[Messages] = {
         cause="The resource is new, so the cluster does not know which of these data are the right ones.",
     ),
     "data_exist": Message(
-        "only {node!n} has data for resource {subject:RESOURCE}",
+        "only {node} has data for resource {subject:RESOURCE}",
         cause="A new resource with replicas begins on the node that has data.",
     ),
     "no_replica": Message(
-        "{node!n} has no replica of resource {subject:RESOURCE}",
+        "{node} has no replica of resource {subject:RESOURCE}",
         cause="The property `standbys` limits the number of replicas. The preferred owners of the group "
         "get them first.",
     ),
     "no_replica_to_read": Message(
-        "{node!n} has no complete replica of group {subject:GROUP}",
+        "{node} has no complete replica of group {subject:GROUP}",
         cause="The property `reads_from` lets this group run only where its clients can read from a replica.",
     ),
     "beside_primary": Message(
-        "{node!n} has the primary of group {subject:GROUP}",
+        "{node} has the primary of group {subject:GROUP}",
         cause="Clients of this group read from replicas (`reads_from`). They use the primary only if no other node has "
         "a complete replica.",
     ),
     "reads_replica": Message(
-        "{node!n} has a replica of group {subject:GROUP}, but not its primary",
+        "{node} has a replica of group {subject:GROUP}, but not its primary",
         cause="Clients of this group read from replicas (`reads_from`).",
     ),
     "replica_behind": Message(
-        "the replica of resource {subject:RESOURCE} on {node!n} has not caught up with the primary yet",
+        "the replica of resource {subject:RESOURCE} on {node} has not caught up with the primary yet",
         cause="While a group moves, clients wait until the next primary has every change. So a planned move begins "
         "only when the replica has nearly all changes.",
     ),
     "replica_incomplete": Message(
-        "the replica of resource {subject:RESOURCE} on {node!n} is not complete",
+        "the replica of resource {subject:RESOURCE} on {node} is not complete",
         cause="The replica gets a copy of all data. Then the group can run there.",
     ),
     "loss_accepted": Message(
@@ -288,7 +292,7 @@ REASONS: Final[Messages] = {
         cause="The property `acceptable_loss` of the resource is `any`, so the group does not wait for a person.",
     ),
     "newest_answer": Message(
-        "of the replicas of resource {subject:RESOURCE} that have answered, the one on {node!n} is the newest",
+        "of the replicas of resource {subject:RESOURCE} that have answered, the one on {node} is the newest",
         cause="Other replicas were missing, and the loss of their changes was accepted. Or the type acknowledges "
         "changes before a replica has them, so that no replica is certain to have everything.",
     ),
@@ -301,35 +305,35 @@ REASONS: Final[Messages] = {
         cause="The further reasons in the list say for each node why it cannot take the group.",
     ),
     "only_one": Message(
-        "{node!n} is the only node that can own the group",
+        "{node} is the only node that can run the group",
         cause="All other nodes are excluded, for example because they are down or paused.",
     ),
     "other_site": Message(
-        "{node!n} is not in the preferred site ({subject:SITE})",
+        "{node} is not in the preferred site ({subject:SITE})",
         cause="The group or the cluster has a `preferred_site`. If `preferred_site` is not set, the site of the "
         "last owner is preferred.",
     ),
     "owner_lost": Message(
-        "the owner, {node!n}, is no longer in the cluster ({proof})",
+        "the owner, {node}, is no longer in the cluster ({proof})",
         cause="PROOF says how the cluster knows that nothing of the group runs on the lost owner any more.",
     ),
     "owner_returned": Message(
-        "the owner, {node!n}, is in the cluster again",
+        "the owner, {node}, is in the cluster again",
         cause="The group stays on its owner. This node is the first preferred owner, no other node can take the "
         "group, or the group should be offline.",
     ),
     "preempted": Message(
-        "group {subject:GROUP} with priority {detail:NUMBER} needs the capacity of {node!n}",
+        "group {subject:GROUP} with priority {detail:NUMBER} needs the capacity of {node}",
         cause="No node had enough free capacity for a group with a higher priority. The preempted group is on "
         "hold until a node can take it.",
     ),
     "preferred_owner": Message(
-        "{node!n} is preferred owner number {detail:NUMBER}",
+        "{node} is preferred owner number {detail:NUMBER}",
         cause="The first preferred owner that can take the group gets it. After a failure, the search in "
         "`preferred_owners` begins after the former owner.",
     ),
     "preferred_owner_back": Message(
-        "{node!n}, preferred owner number {detail:NUMBER}, can take the group again",
+        "{node}, preferred owner number {detail:NUMBER}, can take the group again",
         cause="The group has `auto_failback_type` 1, so it returns to a node that is earlier in its "
         "`preferred_owners`.",
     ),
@@ -338,7 +342,7 @@ REASONS: Final[Messages] = {
         cause="The former owner failed or was stopped. The group is on hold until somebody brings it online.",
     ),
     "resource_failed_for_good": Message(
-        "resource {subject:RESOURCE} failed, and has no restarts left: {detail}",
+        "resource {subject:RESOURCE} failed, and has no restarts left{because:[: DETAIL]}",
         cause="The resource has reached its `restart_threshold`, and it is critical for the group.",
     ),
     "resource_locked": Message(
@@ -346,19 +350,19 @@ REASONS: Final[Messages] = {
         cause="The type of the resource sets and removes this lock, for example for a backup.",
     ),
     "returns_on_error": Message(
-        "the request was to return the group to {node!n} if the group does not come online",
+        "the request was to return the group to {node} if the group does not come online",
         cause="The group failed on the target of its move.",
     ),
     "room_again": Message(
-        "{node!n} can take the group now",
+        "{node} can take the group now",
         cause="The group was on hold because no node could take it.",
     ),
     "software_incompatible": Message(
-        "the software of {node!n} is not compatible: {detail}",
+        "the software of {node} is not compatible: {detail}",
         cause="The node asks to be admitted, but its release cannot work with the present version of the cluster.",
     ),
     "spread": Message(
-        "other groups of the same spread class in the {subject:PLACE} of {node!n}: {detail:NUMBER} (fewer is better)",
+        "{where:[the PLACE of ]}{node} has {others:NUMBER other groups} of the same spread class",
         cause="Groups with a common name in `spread_class_names` are spread evenly.",
     ),
     "start_delay": Message(
@@ -366,32 +370,32 @@ REASONS: Final[Messages] = {
         cause="The property `group_start_delay_ms` delays every start that nobody requested.",
     ),
     "start_limit": Message(
-        "the largest number of groups (start_limit {detail:NUMBER}) is already starting on {node!n}",
+        "the largest number of groups (start_limit {detail:NUMBER}) is already starting on {node}",
         cause="The group starts as soon as another group has finished its start.",
     ),
     "type_awaited": Message(
-        "{node!n} has not received the resource type {subject:TYPE} yet",
+        "{node} has not received the resource type {subject:TYPE} yet",
         cause="The type was registered a moment ago, or while the node was away. The node gets it by itself.",
         remedy="wait a few seconds",
     ),
     "type_missing": Message(
-        "{node!n} cannot use the resource type {subject:TYPE}: {detail:REASON}",
+        "{node} cannot use the resource type {subject:TYPE}: {detail:REASON}",
         cause="A resource of the group has this type. Only nodes that can use the type can own the group.",
         remedy="install the type on this node, if the node should own the group: quorate type list",
     ),
     "unit_missing": Message(
-        "{node!n} has no systemd unit {subject:UNIT}",
+        "{node} has no systemd unit {subject:UNIT}",
         cause="A resource of the group runs this unit. Only nodes that have the unit can own the group.",
         remedy="install the service on this node, if the node should own the group",
     ),
     "unit_unusable": Message(
-        "on {node!n}, {subject:UNIT} {detail:REASON}",
+        "on {node}, {subject:UNIT} {detail:REASON}",
         cause="A resource of the group runs this unit. The node has the unit, but it is masked there, or it has a form "
         "that the cluster could not stop completely.",
         remedy="correct the unit on this node, if the node should own the group",
     ),
     "unit_not_controlled": Message(
-        "{node!n} does not control the systemd unit {subject:UNIT} yet ({detail:STATE})",
+        "{node} does not control the systemd unit {subject:UNIT} yet ({detail:STATE})",
         cause="The unit could run on two nodes if a machine starts it without the cluster. So a group with a unit "
         "starts only after every node that is up has stopped the unit, and lets only the cluster start it. STATE is "
         "the last report of the node: `running` means that the unit still runs there outside of the cluster.",
@@ -402,7 +406,7 @@ REASONS: Final[Messages] = {
         cause="All groups outside a global group set wait for that set, at most for `group_dependency_timeout_s`.",
     ),
     "waits_for_node": Message(
-        "{node!n} was in the cluster before the cluster went down, and may come back soon",
+        "{node} was in the cluster before the cluster went down, and may come back soon",
         cause="The cluster formed a moment ago. The group waits for its best owner, at most for "
         "`cluster_group_wait_delay_s`.",
     ),
@@ -412,16 +416,16 @@ REASONS: Final[Messages] = {
         "`priority_stagger_s`.",
     ),
     "waits_for_provider": Message(
-        "the group depends on {subject:GROUPS}, which is not ready",
+        "it depends on {subject:GROUPS}, which is not ready",
         cause="The group waits for the groups and group sets on which it depends, at most for "
         "`group_dependency_timeout_s`.",
     ),
     "was_elsewhere": Message(
-        "the group was last on another node than {node!n}",
+        "the group was last on another node than {node}",
         cause="The group has the property `sticky`, so it prefers its last owner.",
     ),
     "was_here": Message(
-        "the group was last on {node!n}",
+        "the group was last on {node}",
         cause="The group has the property `sticky`, so it prefers its last owner.",
     ),
 }
@@ -455,7 +459,7 @@ CAUSES: Final[Messages] = {
     ),
     "moved": Message("somebody asked for it", cause="A person moved the group, or brought it online, with a command."),
     "node_lost": Message(
-        "the former owner failed",
+        "the previous owner failed",
         cause="The owner has left the cluster, or it restarted.",
     ),
     "preempted": Message(

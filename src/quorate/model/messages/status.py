@@ -84,9 +84,9 @@ PROBLEMS: Final[Messages] = {
         remedy="check all groups: quorate forecast",
     ),
     "group_failed": Message(
-        "group {group} should be online, but has failed{why:[: REASON]}{retry:[. The next try is at TIME]}",
+        "group {group} should be online, but has failed{on:[ on NODE]}{why:[: REASON]}",
         cause="A resource of the group has failed and has no restarts left, or the owner of the group was lost.",
-        remedy="see why the group failed: quorate explain group {group!q}",
+        remedy="{retry:[the cluster tries again at TIME; ]}see what helps: quorate explain group {group!q}",
     ),
     "group_suspended": Message(
         "group {group} is suspended, because {node!n} has no lease",
@@ -109,7 +109,7 @@ PROBLEMS: Final[Messages] = {
     "group_not_online": Message(
         "group {group} should be online, but is {state}{why:[: REASON]}",
         cause="The group is just starting or moving, or something prevents its start. Its clients get no service.",
-        remedy="see why the group is not online: quorate explain group {group!q}",
+        remedy="see what helps: quorate explain group {group!q}",
     ),
     "group_partly_offline": Message(
         "group {group} should be online, but these resources are not: {resources}",
@@ -128,7 +128,7 @@ PROBLEMS: Final[Messages] = {
         remedy="then change the check, too: quorate resource set {resource!q} --health-check CHECK",
     ),
     "resource_restarts": Message(
-        "resource {resource} was restarted {times} on {node!n}. It last failed at {at}: {detail}",
+        "resource {resource} was restarted {times} on {node!n}. It last failed{at: at TIME}: {detail}",
         cause="The resource works at present, but has failed repeatedly within `restart_period_ms`.",
         remedy="see what happens if it fails again: quorate explain resource {resource!q}",
     ),
@@ -139,9 +139,9 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the cause; {node!n} checks again every second",
     ),
     "group_waits_for_restart": Message(
-        "group {group} has failed{why:[: REASON]}. It is restarted at {at}",
+        "group {group} has failed{on:[ on NODE]}{why:[: REASON]}",
         cause="A resource of the group has failed. The delay before a restart grows if the resource fails again.",
-        remedy="see why the group failed: quorate explain group {group!q}",
+        remedy="the cluster restarts it{at: at TIME}; see what helps: quorate explain group {group!q}",
     ),
     "heartbeats_blocked": Message(
         "{node!n} reaches the database, but does not receive the heartbeats of {senders}",
@@ -211,7 +211,7 @@ PROBLEMS: Final[Messages] = {
         "NETWORK --role both}",
     ),
     "no_failover_target": Message(
-        "if {node!n} fails, no node can run these groups: {groups}",
+        "if {node!n} fails, no other node can run {groups}",
         cause="The other nodes are down or paused, have too little capacity, or may not own the groups.",
         remedy="see why: quorate what-if node-loss {node!q}. Then start or resume other nodes, or let them own the "
         "groups",
@@ -229,7 +229,7 @@ PROBLEMS: Final[Messages] = {
         "firewalls}",
     ),
     "node_not_up": Message(
-        "{node!n} is down",
+        "{node!n} is down{why:[: it failed at TIME]}",
         cause="The node was stopped, or it failed. Other nodes run its groups, if they can take them.",
         remedy="{steps:start the node on its machine: systemctl start quorate}",
     ),
@@ -275,8 +275,8 @@ PROBLEMS: Final[Messages] = {
         remedy="restore a backup: quorate cluster restore FILE",
     ),
     "required_proof_missing": Message(
-        "group {group} waits until there is the proof '{proof}' that it does not run on {node!n} any more. Known about "
-        "the node: {known}",
+        "group {group} does not run: it waits for the proof '{proof}' that it has ended on {node!n}. All "
+        "that is known about the node: {known}",
         cause="The property required_proof of the group demands a stronger proof than the cluster has. The "
         "group starts on another node only after the cluster has the required proof.",
         remedy="look at the machine of the node. If the machine is off: quorate node confirm-off {node!q}. Or "
@@ -288,19 +288,18 @@ PROBLEMS: Final[Messages] = {
         remedy="see what helps to stop the resource: quorate explain group {group!q}",
     ),
     "resource_failed_not_critical": Message(
-        "resource {resource} failed and has no restarts left. It is not critical, so its group runs on without it: "
-        "{detail}",
+        "resource {resource} failed and has no restarts left: {detail}. It is not critical, so its group keeps "
+        "running without it",
         cause="The property critical of the resource is off. If the property were on, the whole group would fail over.",
         remedy="see why the resource failed: quorate resource show {resource!q}. Then start the resource again: "
         "quorate resource start {resource!q}",
     ),
     "resource_on_probation": Message(
-        "resource {resource} failed and has no restarts left. It is on probation, so its configuration may be wrong: "
-        "{detail}",
+        "resource {resource} is on probation: it has never worked with its settings, so they may be wrong ({detail})",
         cause="The resource has never been online with its present configuration. So the configuration is probably "
         "wrong, and its failure moves no resource that works.",
-        remedy="see why the resource failed: quorate resource show {resource!q}. Correct its configuration, then start "
-        "the resource again: quorate resource start {resource!q}. Or move the group to another node",
+        remedy="check its settings: quorate resource show {resource!q}. Then start "
+        "it again: quorate resource start {resource!q}. Or move the group to another node",
     ),
     "resource_found_elsewhere": Message(
         "resource {resource} should not run on {node}, but {found:RESULT}",

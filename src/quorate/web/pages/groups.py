@@ -175,6 +175,7 @@ class GroupPage(LocalValue):
     remedies: tuple[str, ...]
     placement_remedies: tuple[Remedy, ...]
     """What would let another node take the group, if it is at risk."""
+    headline: str
     why: tuple[str, ...]
     resources: tuple[ResourceRow, ...]
     lanes: tuple[int, ...]
@@ -217,7 +218,8 @@ def group_page(
         risk=risk,
         remedies=found.what_would_help,
         placement_remedies=placement_remedies(found, since) if nodes else (),
-        why=(*found.why_not_running, *found.waits_for, *found.due_now) if not found.running else found.why_here,
+        headline=found.headline,
+        why=(*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
         resources=tuple(_resource_row(summary, resources[name]) for name in ordered if name in resources),
         lanes=lanes,
         lines=lines,

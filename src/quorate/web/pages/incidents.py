@@ -57,7 +57,7 @@ def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastCha
         headline(found),
         outcome(found),
         summary.clock.when(found.at),
-        next((one.name for one in summary.status.nodes if one.name == found.node and one.state == "down"), ""),
+        next((one.name for one in summary.status.nodes if one.name in found.nodes and one.state == "down"), ""),
         tuple(_before(summary, found, changes)),
         tuple(courses),
         7000.0 * step_s,

@@ -75,6 +75,7 @@ class NodePage(LocalValue):
     node: NodeView
     sign: Sign
     since: str
+    headline: str
     why: tuple[str, ...]
     remedies: tuple[str, ...]
     leaving: tuple[str, ...]
@@ -127,6 +128,7 @@ def node_page(
         node=node,
         sign=sign_of_node(node),
         since=_since(summary, node),
+        headline=found.headline,
         why=found.why_so,
         remedies=found.what_would_help,
         leaving=found.leaving,
@@ -138,6 +140,6 @@ def node_page(
         loss=loss,
         voters_left=len(set(summary.status.store.voters_up) - {node.name}),
         history=tuple(
-            latest_lines(summary.clock, changes, tuple(one for one in summary.incidents if one.node == node.name))
+            latest_lines(summary.clock, changes, tuple(one for one in summary.incidents if node.name in one.nodes))
         ),
     )

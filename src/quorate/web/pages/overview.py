@@ -175,8 +175,8 @@ def _change_question(summary: ClusterSummary, last: IncidentView | None) -> Ques
     if found is None or last is None:
         return Question(question, Answer("on", "No failures are recorded."), "The last changes are listed below.")
     more = f"{capitalized(outcome(last))}."
-    if any(node.name == last.node and node.state == "down" for node in summary.status.nodes):
-        more += f" {last.node} is still down."
+    if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
+        more += f" {listed(down)} {'is' if len(down) == 1 else 'are'} still down."
     return Question(
         question,
         Answer("down", f"{found.words}.", found.link),

@@ -44,9 +44,9 @@ def quorum_page(found: QuorumView, asked: LossAnswer | None) -> QuorumPage:
     if losses < 0:
         headline = "The cluster has no majority."
     elif losses == 0:
-        headline = "No more voter can fail."
+        headline = "The cluster cannot afford to lose a voter."
     else:
-        headline = f"Any {losses} more voter{'s' if losses > 1 else ''} can fail."
+        headline = f"Any {losses} voters may fail." if losses > 1 else "Any one voter may fail."
     answer, left = "", 0
     if asked is not None:
         names = listed(list(asked.without))

@@ -1,0 +1,116 @@
+"""Say how a group came to its node, and when.
+
+An assignment keeps the reasons of the moment at which it was made. Many of them are not true any more, so this module
+tells them in the past tense. It names the time of an event only if a record has the time of this very event.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.decision_time import CLOCK_DIFFERENCE_S
+from quorate.core.reasons import cause_sentence, in_past, node_name
+from quorate.model.base import LocalValue
+from quorate.model.membership import MemberRecord
+from quorate.model.resources.workload import Assignment, Reason
+
+_LOSSES: Final = {"released": "was stopped", "evicted": "was evicted", "replaced": "restarted"}
+"""What became of a lost owner, by the proof. With any other proof, it has failed."""
+_DEPARTURES: Final = {
+    "node_draining": "was drained",
+    "node_stopping": "was stopped",
+    "node_evicted_soon": "was evicted",
+}
+_SAY_NOTHING: Final = frozenset({"by_number", "named_by_request", "owner_returned", "excluded_this_round"})
+"""Reasons that add nothing to the cause."""
+
+
+class Arrival(LocalValue):
+    """Tells why a group is on its node."""
+
+    clause: str
+    """Words that can follow "web runs on n1, ", such as "because n2 failed at 22:07". Empty if nothing is known."""
+    error: str
+    """The error that drove the group from its previous node; empty if there was none."""
+    reasons: tuple[Reason, ...]
+    """The other reasons of the assignment, which `clause` does not tell."""
+
+
+def arrival_of(view: ClusterView, now: Assignment, when: Callable[[float], str]) -> Arrival:
+    """Return why the group has this assignment. `when` puts a wall time into words."""
+    reasons = tuple(reason for reason in dict.fromkeys(now.reasons) if reason.code not in _SAY_NOTHING)
+    plain = f"because {cause_sentence(now.cause)}" if now.cause else ""
+    if now.cause == "created":
+        plain = f"where it was created{when(now.at_s)}"
+    if not reasons:
+        return Arrival(plain, "", ())
+    first = reasons[0]
+    if first.code in {"resource_failed_for_good", "cannot_come_online_here"} and now.cause == "resource_failed":
+        node = now.owner if now.phase == "stop" else now.former
+        verb = "failed" if first.code == "resource_failed_for_good" else "could not start"
+        at = when(_failed_at_s(view, now, node, first.subject))
+        clause = f"because resource {first.subject} {verb} on {node_name(view, node)}{at}"
+        return Arrival(clause, first.detail, reasons[1:])
+    if event := _event(view, now, first, when):
+        return Arrival(f"because {event}", "", reasons[1:])
+    if now.cause == "created" and first.node == now.owner and now.phase == "run":
+        return Arrival(f"because {in_past(view, first)} when the group was created", "", reasons[1:])
+    return Arrival(plain, "", reasons)
+
+
+def _event(view: ClusterView, now: Assignment, first: Reason, when: Callable[[float], str]) -> str:
+    """Return the event that the first reason of the assignment stands for; empty if it stands for none."""
+    name = node_name(view, first.node)
+    match now.cause, first.code:
+        case "node_lost", "owner_lost":
+            return f"{name} {_LOSSES.get(first.detail, 'failed')}{when(_lost_at_s(view, now, first.node))}"
+        case "drained", code if code in _DEPARTURES:
+            intent = view.node_intent(first.node)
+            at_s = intent.requested_at_s if intent.drain or intent.stopping else 0.0
+            return f"{name} {_DEPARTURES[code]}{when(_before(at_s, now))}"
+        case "moved", "move_requested":
+            what = "asked for that" if now.phase == "stop" else f"moved it there{when(now.at_s)}"
+            return f"{first.subject or 'somebody'} {what}" + (f" (reason: {first.detail})" if first.detail else "")
+        case "failback", "preferred_owner_back" | "drain_over":
+            why = "after the drain" if first.code == "drain_over" else "to a preferred owner"
+            return f"it returns {why}" if now.phase == "stop" else f"it returned {why}{when(now.at_s)}"
+        case ("cannot_run" | "preempted" | "followed" | "released" | "moved", _):
+            return in_past(view, first)
+        case _:
+            return ""
+
+
+def down_since_s(member: MemberRecord) -> float:
+    """Return when a node that is down was stopped or failed. The cluster may have declared it down much later."""
+    return member.at_s if member.proof == "released" else member.stopped_at_s or member.at_s
+
+
+def departure_words(member: MemberRecord, when: Callable[[float], str]) -> str:
+    """Return why a node is down, such as "it failed at 22:07"."""
+    return f"it {_LOSSES.get(member.proof, 'failed')}{when(down_since_s(member))}"
+
+
+def _lost_at_s(view: ClusterView, now: Assignment, node: int) -> float:
+    """Return when the node was lost before the assignment; 0.0 if that is unknown. The node may be back by now."""
+    for incident in (known.record for known in view.incidents.values()):
+        ended_s = incident.began_s + incident.duration_ms / 1000 + CLOCK_DIFFERENCE_S
+        if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= now.at_s <= ended_s:
+            return incident.began_s
+    member = view.authority.members.get(node)
+    return _before(down_since_s(member.record), now) if member is not None and member.record.state == "down" else 0.0
+
+
+def _failed_at_s(view: ClusterView, now: Assignment, node: int, resource: str) -> float:
+    """Return when the resource with this name last failed on the node before the assignment; 0.0 if that is unknown."""
+    known, members = view.facts.get((node, now.group)), view.resources_of.get(now.group, {})
+    facts = known.record.resources.items() if known is not None else ()
+    return _before(
+        next((f.failed_at_s for own, f in facts if own in members and members[own].name == resource), 0), now
+    )
+
+
+def _before(at_s: float, now: Assignment) -> float:
+    """Return the time of an event, or 0.0 if it is later than the assignment and so belongs to another event."""
+    return at_s if at_s <= now.at_s else 0.0

@@ -1,0 +1,70 @@
+"""Turns the status of the cluster into its first line, and into the facts at its end."""
+
+from __future__ import annotations
+
+from quorate.model.problems import Severity
+from quorate.model.shown_text import counted, listed, readable
+from quorate.output.cluster_summary import LATE_S
+from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreView
+
+
+def is_outdated(status: ClusterStatus) -> bool:
+    """Return True if the node that answers has had no news from the database for a while."""
+    return status.as_of.age_s >= LATE_S
+
+
+def status_headline(status: ClusterStatus) -> str:
+    """Return the state of the cluster in one line. A node without the database does not claim to know it."""
+    errors = sum(one.severity is Severity.ERROR for one in status.problems)
+    counts = (("error", errors), ("warning", len(status.problems) - errors))
+    problems = listed([counted(number, kind) for kind, number in counts if number] or ["no problems"])
+    if is_outdated(status):
+        return f"Cluster {status.name} has {problems}, as far as {status.as_of.answered_by} knows."
+    up = sum(one.state not in {"down", "joining", "in_quarantine"} and not one.proof for one in status.nodes)
+    online = sum(one.state == "online" for one in status.groups)
+    groups = f"{online} of {counted(len(status.groups), 'group')} online" if status.groups else "no groups yet"
+    if stopped := sum(one.state == one.desired_state == "offline" for one in status.groups):
+        groups += f", {stopped} stopped"
+    return f"Cluster {status.name} has {problems}: {up} of {counted(len(status.nodes), 'node')} up, {groups}."
+
+
+def cluster_facts(status: ClusterStatus) -> tuple[tuple[str, str], ...]:
+    """Return the votes, timings and other facts about the whole cluster."""
+    bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
+    seen, last = status.as_of, status.backup
+    return (
+        ("id", status.id),
+        *((("address", status.address),) if status.address else ()),
+        ("coordinator", f"{status.coordinator or 'none'}, epoch {status.epoch}"),
+        ("quorum", "not known" if is_outdated(status) else _votes(status.store)),
+        ("takeover", bound),
+        *_heartbeat_facts(status.heartbeat_intervals),
+        ("lease", f"{status.lease_ms} ms"),
+        *(("no suspension", f"on {node}: {why}") for node, why in status.cannot_suspend.items()),
+        *(("advice", f"{one.what}; {one.remedy}") for one in status.advice),
+        *((("last backup", f"{last.at}, {last.path} on {last.node}"),) if last is not None and last.path else ()),
+        ("as of", f"revision {seen.revision}, {seen.age_s * 1000:.0f} ms old, from {seen.answered_by}"),
+    )
+
+
+def _votes(store: StoreView) -> str:
+    """Return how many voters are up, and how many may fail."""
+    up = f"{len(store.voters_up)} of {counted(len(store.voters), 'voter')} up"
+    spare = len(store.voters_up) - store.majority
+    if store.further_losses > max(spare, 0):
+        return f"{up}; one may fail, because the light witness lets the other go on alone"
+    outlook = "no majority" if spare < 0 else f"{store.further_losses or 'none'} may fail"
+    return f"{up}, {store.majority} needed; {outlook}" + ("; votes are static" if store.votes == "static" else "")
+
+
+def _heartbeat_facts(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) -> tuple[tuple[str, str], ...]:
+    """Return the heartbeat intervals: one line if all nodes are equally near, or one line for each distance."""
+    used = [pace for pace in heartbeat_intervals if pace.pairs] or [heartbeat_intervals[0]]
+    return tuple(
+        (
+            "heartbeats" if pace.distance == "same_subnet" else f"  {readable(pace.distance)}",
+            f"every {pace.heartbeat_ms} ms; a node is suspected after {pace.suspicion_ms} ms without heartbeats"
+            + (f" ({', '.join(pace.pairs)})" if pace.distance != "same_subnet" else ""),
+        )
+        for pace in used
+    )

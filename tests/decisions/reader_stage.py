@@ -1,0 +1,301 @@
+"""The stage `outputs`: what an administrator reads in a situation, made by the real queries and pages.
+
+It has the verbs of the stage `groups`, but shows only the output of commands (lines with `$`). It also records
+incidents and alerts, as the coordinator does. Each write to the database takes 20 ms, so that durations are not zero.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from typing import ClassVar, Final
+
+from decisions.group_stage import GroupStage
+from decisions.replay import Verb
+from decisions.statements import Event, Truth
+from decisions.written_fields import seconds
+from quorate.control.execution.list_part import WHOLE_LIST
+from quorate.control.queries.explain import explain_group_view, explain_node_view, explain_resource_view
+from quorate.control.queries.incidents import list_incidents, show_incident
+from quorate.control.queries.stale_data import silence_problem
+from quorate.control.queries.status import cluster_status
+from quorate.core.alerts import AlertWatch, due_messages, with_result
+from quorate.core.cluster_view import ClusterView
+from quorate.core.incidents.recorder import IncidentRecorder
+from quorate.core.membership.deletion_of_node import deletion_of_node
+from quorate.model import keys
+from quorate.model.alerts import AlertReceiver
+from quorate.model.base import Value, replace
+from quorate.model.membership import SuspicionRecord
+from quorate.model.nodes import ClusterSpec, EvictedNode, NodeSpec
+from quorate.model.problems import Problem
+from quorate.model.records import Delete
+from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.workload import ResourceFlags
+from quorate.node.tasks.alerts import message_of
+from quorate.output.render import plain_lines
+from quorate.output.views import page_of
+from quorate.runtime.overriding import override
+
+WRITE_S: Final = 0.02
+STEP_S: Final = 10.0
+"""The coordinator looks for alerts after so many seconds."""
+_EVENTS: Final = {
+    r"group (\S+).*": "created",
+    r"(\S+) is known to be off": "fenced",
+    r"node (\S+) is put in maintenance": "maintained",
+    r"(\S+) reports the unit \S+ as missing": "lacks unit",
+    r"ann moves (\S+) to (\S+)": "moved",
+}
+"""Lines of a script that the truth must know, each with its event."""
+
+
+class ReaderStage(GroupStage):
+    """Also implements `ReadContext`, for the first node that is up.
+
+    `read` gets each command with its output, and each new alert, while they are current.
+    """
+
+    def __init__(self, read: Callable[[str, list[str]], None] = lambda _command, _lines: None) -> None:
+        super().__init__()
+        self._read = read
+        self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="3b6bb8b8", time_zone="UTC"))
+        self.cluster.put(keys.SPEC_ALERT + "ops", AlertReceiver(name="ops", way="webhook", target="https://ops"))
+        self.cluster.watch = self._changed
+        self._incidents, self._alerts, self._ids = IncidentRecorder(), AlertWatch(), itertools.count(1)
+        self._names: dict[int, str] = {}
+        self._events: list[Event] = []
+        self._messages: list[str] = []
+        self._cut_off_s = 0.0
+
+    @override
+    def play(self, what: str) -> list[str]:
+        for pattern, event in _EVENTS.items():
+            if found := re.fullmatch(pattern, what):
+                self._happens(event, *found.groups())
+        lines = super().play(what)
+        if what.startswith("quorate "):
+            self._read(what, lines)
+        if what.startswith(("quorate ", "cat ")):
+            return lines
+        self._record()
+        return [line for line in lines if line.startswith("refused")]
+
+    def truth(self) -> Truth:
+        """Return what the script and the resource hosts have done. None of it comes from queries."""
+        events = [Event(at_s, state, own, self._names[node]) for at_s, node, own, state in self.cluster.host_reports]
+        return Truth(self.view, self.cluster.wall_s(), sorted([*self._events, *events], key=lambda one: one.at_s))
+
+    def every_command(self) -> Iterator[str]:
+        """Yield all commands that show something about the present state."""
+        yield from ("quorate status", "quorate incident list")
+        for kind, objects in (
+            ("group", self.view.groups),
+            ("node", self.view.nodes),
+            ("resource", self.view.resources),
+        ):
+            yield from (f"quorate explain {kind} {known.record.name}" for known in objects.values())
+
+    # ---------------------------------------------------------------- ReadContext
+
+    @property
+    def node(self) -> int:
+        return min(self.view.authority.up())
+
+    @property
+    def view(self) -> ClusterView:
+        return self.cluster.view
+
+    def replica_age_s(self) -> float:
+        return self.cluster.now - self._cut_off_s if self._cut_off_s else 0.02
+
+    def store_problems(self) -> tuple[Problem, ...]:
+        return tuple(filter(None, [silence_problem(self.replica_age_s(), lease_over=True)]))
+
+    def votes_waiting(self) -> str:
+        return ""
+
+    def wall_time_s(self) -> float:
+        return self.cluster.wall_s()
+
+    def processes(self) -> Mapping[str, int]:
+        return {}
+
+    # ---------------------------------------------------------------- the coordinator's records
+
+    def _changed(self, changed: Collection[str]) -> None:
+        self._incidents.update(self.view, changed, self.cluster.now, self.cluster.wall_s())
+        self.cluster.now += WRITE_S
+
+    def _record(self) -> None:
+        if self._cut_off_s or not self.view.authority.up():
+            return
+        wall_s = self.cluster.wall_s()
+        self._incidents.update(self.view, (), self.cluster.now, wall_s)
+        for incident in tuple(self._incidents.ended.values()):
+            self.cluster.put(keys.INCIDENT + incident.id, incident)
+        problems = cluster_status(self).problems
+        for alert in self._alerts.update(self.view, problems, wall_s, lambda: str(next(self._ids))):
+            self.cluster.put(keys.ALERT + alert.id, alert)
+        for alert, receiver, phase in list(due_messages(self.view, wall_s)):
+            self._messages.append(message_of("alpha", alert, phase).text)
+            if phase == "began":
+                self._read("alert", self._messages[-1:])
+            self.cluster.put(keys.ALERT + alert.id, with_result(alert, receiver.name, phase, wall_s, ""))
+
+    # ---------------------------------------------------------------- what happens
+
+    def _happens(self, what: str, subject: str, node: str = "") -> None:
+        self._events.append(Event(self.cluster.wall_s(), what, subject, node))
+
+    @override
+    def _number(self, name: str) -> int:
+        return max(number for number, known in self._names.items() if known == name)
+
+    def joins(self, name: str) -> Iterable[str]:
+        number = len(self._names) + 1
+        self._names[number] = name
+        self.cluster.put(
+            f"{keys.SPEC_NODE}{number}", NodeSpec(node=number, name=name, addresses={"a": f"10.0.0.{number}"})
+        )
+        return self.starts(name)
+
+    def some_join(self, count: str) -> Iterable[str]:
+        return [line for number in range(1, int(count) + 1) for line in self.joins(f"n{number}")]
+
+    def starts(self, name: str) -> Iterable[str]:
+        self._happens("started", name)
+        return self.returns(name)
+
+    def lose_power(self, names: str) -> Iterable[str]:
+        """The nodes are suspected after 0.5 s, and declared down 1 s later."""
+        lost = names.split(" and ")
+        for name in lost:
+            self._happens("lost", name)
+        self.cluster.now += 0.5
+        author = min(self.view.authority.up().keys() - set(map(self._number, lost)))
+        for node in map(self._number, lost):
+            suspicion = SuspicionRecord(id="s", author=author, epoch=1, silent_ms=500)
+            self.cluster.put(keys.member(node), replace(self.view.authority.members[node].record, suspicion=suspicion))
+        self.cluster.now += 1.0
+        for name in lost:
+            self.cluster.down(self._number(name))
+        return self.settle()
+
+    def shut_down(self, name: str) -> Iterable[str]:
+        node = self._number(name)
+        self._happens("shut down", name)
+        intent = replace(self.view.node_intent(node), stopping=True, requested_at_s=self.cluster.wall_s())
+        self.cluster.put(f"{keys.INTENT_NODE}{node}", intent)
+        lines = self.settle()
+        self.cluster.down(node, "released")
+        return lines
+
+    def evicted(self, name: str) -> Iterable[str]:
+        node = self._number(name)
+        record = EvictedNode(node=node, name=name, at="", at_s=self.cluster.wall_s(), author="ann")
+        self._happens("evicted", name)
+        self.cluster.commit((), deletion_of_node(self.view, self.view.nodes[node].record, record, []))
+        self.cluster.commit((), [Delete(keys.KEY_CHANGE)])  # the keys were replaced
+        return self.settle()
+
+    def cut_off(self, name: str) -> Iterable[str]:
+        """The node that answers hears nothing any more, so it freezes its groups."""
+        assert self._number(name) == self.node
+        self._happens("cut off", name)
+        self._cut_off_s = self.cluster.now
+        self.view.lapsed_nodes = self.view.suspended_nodes = frozenset({self.node})
+        owned = (group for group, known in self.view.assignments.items() if known.record.owner == self.node)
+        self.view.suspended_groups = frozenset(owned)
+        return ()
+
+    def asked_of_node(self, name: str, what: str) -> Iterable[str]:
+        self._happens(what.partition(" ")[0], name)
+        return self.node_verb(name, what)
+
+    def moved(self, name: str, node: str) -> Iterable[str]:
+        return self.move(name, f"to {node}")
+
+    def breaks(self, name: str, error: str, node: str = "") -> Iterable[str]:
+        """The resource fails now if it runs, and at every start."""
+        self.cluster.errors[name] = error
+        self.fails_to_start(name, node)
+        runs = [state for _, _, own, state in self.cluster.host_reports if own == name][-1:] == ["online"]
+        return self.crashes_with(name, error) if runs else ()
+
+    def crashes_with(self, name: str, error: str) -> Iterable[str]:
+        self.cluster.reports(name, "failed", error)
+        return self.settle()
+
+    def hangs(self, name: str, error: str) -> Iterable[str]:
+        self.cluster.stuck.add(name)
+        self.cluster.errors[name] = error
+        return ()
+
+    def check_fails(self, name: str, error: str) -> Iterable[str]:
+        result = CheckResult(check_id=check_id_of(self.view.resources[name].record), state="failed", problem=error)
+        self.cluster.flags[name] = ResourceFlags(check=result)
+        self.cluster.reports(name, "online", "")
+        return self.settle()
+
+    def time_passes(self, amount: str, unit: str) -> Iterable[str]:
+        """Most of a long time passes at once, because nothing is due then."""
+        began, end = self.cluster.now, self.cluster.now + seconds(amount, unit)
+        while (left_s := end - self.cluster.now) > 0.001:
+            self.passes(f"{min(STEP_S, left_s) if self.cluster.now < began + 8 * STEP_S else left_s:f}", "s")
+            self._record()
+        return ()
+
+    # ---------------------------------------------------------------- commands
+
+    def status(self) -> Iterable[str]:
+        return _lines(cluster_status(self))
+
+    def explain(self, kind: str, name: str) -> Iterable[str]:
+        queries: dict[str, Callable[[ReaderStage, str], Value]] = {
+            "group": explain_group_view,
+            "node": explain_node_view,
+            "resource": explain_resource_view,
+        }
+        return _lines(queries[kind](self, name))
+
+    def incidents(self) -> Iterable[str]:
+        return _lines(list_incidents(self, WHOLE_LIST, ""))
+
+    def incident(self) -> Iterable[str]:
+        return _lines(show_incident(self, "last"))
+
+    def alerts(self) -> Iterable[str]:
+        """Return the messages that a receiver has got since the last call."""
+        messages, self._messages = self._messages, []
+        return messages or ["(none)"]
+
+    verbs: ClassVar[tuple[Verb, ...]] = (
+        Verb("quorate status", status),
+        Verb("quorate explain {kind} {name}", explain),
+        Verb("quorate incident list", incidents),
+        Verb("quorate incident show", incident),
+        Verb("cat new-alerts", alerts),
+        Verb("{count} nodes", some_join),
+        Verb("a new {name} joins", joins),
+        Verb("{name} returns", starts),
+        Verb("the power of {names...} fails", lose_power),
+        Verb("{name} is shut down", shut_down),
+        Verb("{name} is evicted", evicted),
+        Verb("{name} is cut off", cut_off),
+        Verb("ann has {what...} node {name}", asked_of_node),
+        Verb("ann moves {name} to {node}", moved),
+        Verb("{name} breaks: {error...}", breaks),
+        Verb("{name} breaks on {node}: {error...}", breaks),
+        Verb("{name} crashes: {error...}", crashes_with),
+        Verb("{name} does not stop: {error...}", hangs),
+        Verb("the check of {name} fails: {error...}", check_fails),
+        Verb("{amount} {unit} pass", time_passes),
+        *GroupStage.verbs,
+    )
+
+
+def _lines(answer: Value) -> list[str]:
+    return plain_lines(page_of(answer))
