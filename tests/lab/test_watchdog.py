@@ -50,7 +50,7 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)
     run_program(lab, "db", "/bin/sleep 86394.5", "--preferred", "node3", "--set", "required_proof=watchdog")
     assert shown(lab, "group", "show", "db")["owner"] == "node3"
-    until("its watchdog is known", lambda: "for node1, node2." in without_means(lab), LIMIT_S)
+    until("its watchdog is known", lambda: "for node1 or node2." in without_means(lab), LIMIT_S)
 
     frozen_s = lab.freeze(3, "sentinel")
     until("it is out", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)
