@@ -131,7 +131,7 @@ async def test_preview_refuses_what_the_change_itself_would_refuse(world: NodeIn
 
 async def test_every_change_has_the_preview_option_except_backup_restore_and_credentials() -> None:
     questions = {  # they change nothing
-        *("/v1/can-run", "/v1/nodes/{name}/can-run", "/v1/nodes/{name}/log"),
+        *("/v1/can-run", "/v1/nodes/{name}/can-run", "/v1/nodes/{name}/log", "/v1/nodes/{name}/resource-log"),
         *("/v1/alert-receivers/{name}/test", "/v1/configuration/compare"),
         *("/v1/validation/joining", "/v1/nodes/{name}/probes"),
     }
