@@ -134,6 +134,18 @@ class _TaskErrors(logging.Filter):
         return True
 
 
+_SET_TRACE = sys.settrace
+
+
+def _set_trace_patiently(function: Any) -> None:
+    """Python 3.11 refuses this call while an audit hook runs for the same call of another thread."""
+    while True:
+        try:
+            return _SET_TRACE(function)
+        except RuntimeError:
+            os.sched_yield()
+
+
 def install() -> None:
     """Begin to watch this process."""
     asyncio.Handle._run = _run_callback  # type: ignore[method-assign, assignment]
@@ -142,5 +154,6 @@ def install() -> None:
     time.sleep = _noticing(time.sleep, "a pause")
     subprocess.Popen.communicate = _noticing(subprocess.Popen.communicate, "a program")  # type: ignore[method-assign]
     sys.addaudithook(_audit)
+    sys.settrace = _set_trace_patiently  # type: ignore[assignment]
     gc.callbacks.append(_collections)
     logging.getLogger("quorate.tasks").addFilter(_TaskErrors())
