@@ -9,6 +9,7 @@ import re
 from collections.abc import AsyncIterator, Awaitable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 import pytest_asyncio
@@ -23,6 +24,7 @@ from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.passwords import hash_password
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
+from quorate.control.cluster.fence_devices import create_device
 from quorate.control.cluster.sessions import end_session, set_password
 from quorate.control.groups.group import group_online
 from quorate.model import keys
@@ -31,6 +33,7 @@ from quorate.model.membership import MemberRecord, NodeFailures, SuspicionRecord
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.versions import Software
 from quorate.output.actions import ACTIONS
+from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
 from quorate.web.service import Service
 
@@ -41,12 +44,13 @@ LIMIT_MS = 90_000
 CLOSE_LIMIT_S = 15.0
 PASSWORD = "correct horse battery"
 PAGES = (
-    "/", "/groups", "/groups/web", "/resources/site", "/nodes", "/nodes/node1", "/networks", "/quorum", "/incidents",
+    "/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/networks", "/quorum", "/incidents",
     "/incidents/7", "/changes", "/settings", "/find?q=we", "/more", "/make/service",
     "/make/service?step=2&template=program",
     "/make/node", "/make/quorum", "/groups/web/move", "/groups/web/add?type=ip_address", "/several/stop?group=web",
     "/settings/group/web/priority", "/settings/group/web/several", "/availability", "/alerts", "/alerts/add",
-    "/alerts/ops/change", "/drills", "/drills/begin/drain", "/drills/begin/crash",
+    "/alerts/ops/change", "/drills", "/drills/begin/drain", "/drills/begin/crash", "/users", "/users/add", "/fencing",
+    "/fencing/add", "/resources/web%2Fsite/change", "/resources/web%2Fsite/log",
 )  # fmt: skip
 COLOURFUL = ("/", "/groups/web", "/groups/web/move", "/make/service?step=2&template=program")
 """Pages that have every colour of the style sheet."""
@@ -173,15 +177,17 @@ async def test_everybody_can_use_every_page_in_every_look(window: Window, size: 
 
 
 ACTS = (
-    ("groups", "web", "offline"), ("groups", "web", "online"), ("groups", "web", "move"),
+    ("groups", "web", "restart"), ("groups", "web", "stop"), ("groups", "web", "start"), ("groups", "web", "move"),
     ("groups", "web", "cancel-move"),
     ("groups", "web", "maintenance"), ("groups", "web", "end-maintenance"),
-    ("resources", "site", "fail"), ("resources", "site", "offline"), ("resources", "site", "online"),
-    ("resources", "site", "maintenance"), ("resources", "site", "end-maintenance"),
+    ("resources", "web/site", "fail"), ("resources", "web/site", "restart"), ("resources", "web/site", "stop"),
+    ("resources", "web/site", "start"),
+    ("resources", "web/site", "maintenance"), ("resources", "web/site", "end-maintenance"),
     ("nodes", "node2", "pause"), ("nodes", "node2", "resume"), ("nodes", "node2", "drain"),
     ("nodes", "node2", "maintenance"), ("nodes", "node2", "end-maintenance"), ("nodes", "node2", "clear-quarantine"),
-    ("nodes", "node2", "confirm-off"), ("nodes", "node2", "evict"), ("nodes", "node1", "restart"),
-    ("nodes", "node1", "stop"), ("resources", "spare", "delete"), ("groups", "second", "destroy"),
+    ("nodes", "node2", "fence"), ("nodes", "node2", "confirm-off"), ("nodes", "node2", "evict"),
+    ("nodes", "node1", "restart"), ("nodes", "node1", "stop"), ("resources", "second/spare", "delete"),
+    ("groups", "second", "destroy"),
 )  # fmt: skip
 """Every act, in an order in which the cluster accepts each of them."""
 
@@ -210,6 +216,8 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
     page, dialog = window.page, window.page.get_by_role("dialog")
     await make_group(window.world, "second")
     await make_resource(window.world, "spare", "second")
+    device = NewFenceDevice(name="pdu", agent="fence_twin", plugs={"node2": "2"})
+    await run(window.world, lambda view, context: create_device(view, device, True, context))
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
     now_s = window.world.wall_time_s()
     await window.world.put(
@@ -218,8 +226,9 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
         (keys.fact(1, "software"), Software(can_restart=True)),
     )
     for kind, name, verb in acts:
-        await window.open(f"/{kind}/{name}")
-        link = page.locator(f"a[href='/{kind}/{name}/{verb}']").first
+        path = f"/{kind}/{quote(name, safe='')}"
+        await window.open(path)
+        link = page.locator(f"a[href='{path}/{verb}']").first
         if not await link.is_visible():
             await use(page, page.locator("details.menu", has=link).locator("summary").first, by_keyboard=by_keyboard)
         await use(page, link, by_keyboard=by_keyboard)
@@ -281,7 +290,7 @@ async def test_typed_text_survives_the_end_of_the_session(window: Window) -> Non
     page, dialog = window.page, window.page.get_by_role("dialog")
     await window.open("/settings/group/web")
     await page.locator("a[href$='/priority']").click()
-    await dialog.get_by_role("textbox").first.fill("3000")
+    await dialog.get_by_label("Priority").fill("3000")
     await dialog.get_by_label("Reason").fill("it matters")
     await expect(dialog.locator("code")).to_contain_text("priority=3000")  # nobody has left the field
     for session in list(window.world.view.sessions):
@@ -293,7 +302,7 @@ async def test_typed_text_survives_the_end_of_the_session(window: Window) -> Non
     await page.get_by_role("button", name="Continue").click()
     await make_group(window.world, "second")  # the page asks for its content again
     await expect(page.get_by_label("Reason")).to_have_value("it matters")
-    await expect(dialog.get_by_role("textbox").first).to_have_value("3000")
+    await expect(dialog.get_by_label("Priority")).to_have_value("3000")
 
 
 async def test_open_page_follows_the_cluster_but_keeps_what_somebody_types(window: Window) -> None:

@@ -528,7 +528,7 @@ async def test_dialogs_end_a_drill_a_receiver_a_token_and_a_session(browser: Bro
     (revoke,) = re.findall(r'href="(/tokens/[^"]+/revoke)"', settings)
     await confirm(browser, revoke)
     assert revoke not in (await browser.http.get("/settings")).text
-    (end,) = re.findall(r'href="(/sessions/[^"]+/end)"', settings)
+    (end,) = re.findall(r'href="(/sessions/[^"]+/end)"', (await browser.http.get("/users")).text)
     await confirm(browser, end)
     assert (await browser.http.get("/settings")).status_code != 200
 

@@ -410,7 +410,7 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/availability", cluster_handlers.list_availability, "month"),
     _read_route("/v1/operations", answer_of(operations.list_operations)),
     _operator_route("/v1/operations/{name}/cancel", change_by(operations.cancel_operation)),
-    _read_route("/v1/history", backup_handlers.list_history, "object", "after", "limit"),
+    _read_route("/v1/history", backup_handlers.list_history, "object", "text", "after", "limit"),
     _read_route("/v1/history/diff", backup_handlers.show_difference, "since", "until", "object"),
     _read_route("/v1/history/{name}", answer_of(past_changes.show_change)),
     _administrator_route("POST", "/v1/history/{name}/revert", backup_handlers.revert_change),

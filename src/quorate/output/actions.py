@@ -205,6 +205,13 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         waits=False,
         is_final=True,
     ),
+    ("nodes", "fence"): Action(
+        "Fence {}",
+        "Its fence device switches the node off at once, as in a power loss. For a planned stop, use Stop.",
+        role="administrator",
+        waits=False,
+        is_final=True,
+    ),
     ("nodes", "evict"): Action(
         "Evict {}",
         "The node leaves the cluster for good. To come back, it must join again.",

@@ -6,6 +6,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.enrolment import AuditRecord
+from quorate.model.shown_text import readable
 from quorate.output.incidents import headline, outcome
 from quorate.output.times import Clock
 from quorate.schema.history import PastChange, PastChanges
@@ -24,6 +25,7 @@ class ChangeLine(LocalValue):
 
 
 _VERBS: Final = {
+    "add dependency": "added a dependency to",
     "back up": "made a backup of",
     "cancel move": "cancelled the move of",
     "apply": "applied the configuration file of",
@@ -36,21 +38,25 @@ _VERBS: Final = {
     "delete": "deleted",
     "destroy": "destroyed",
     "drain": "drained",
-    "drill-crash": "killed the processes of {} as a drill",
-    "drill-drain": "drained {} as a drill",
-    "drill-isolate": "isolated {} as a drill",
-    "drill-kill": "killed all processes of {} as a drill",
+    "drill crash": "killed the processes of {} as a drill",
+    "drill drain": "drained {} as a drill",
+    "drill isolate": "isolated {} as a drill",
+    "drill kill": "killed all processes of {} as a drill",
     "end session": "signed out",
+    "end maintenance": "ended the maintenance of",
     "evict": "evicted",
     "fail": "simulated a failure of",
     "fence": "fenced",
     "join": "added",
+    "maintenance": "began the maintenance of",
     "move": "moved",
+    "move to group": "moved {} to another group",
     "note": "wrote a note about incident",
-    "offline": "took {} offline",
-    "online": "brought {} online",
+    "offline": "stopped",
+    "online": "started",
     "pause": "paused",
     "register": "registered",
+    "remove dependency": "removed a dependency of",
     "rename": "renamed",
     "renew": "renewed the certificate of",
     "replace keys": "replaced the keys of",
@@ -60,6 +66,7 @@ _VERBS: Final = {
     "revert": "took back a change of",
     "revoke": "revoked the access of",
     "set": "changed",
+    "set dependency": "changed the dependencies of",
     "set password": "set the password of",
     "stop": "stopped",
     "unregister": "unregistered",
@@ -68,7 +75,11 @@ _VERBS: Final = {
 
 def _done(record: AuditRecord) -> str:
     """Return what somebody has done, such as `moved web`."""
-    verb, name = _VERBS.get(record.verb, f"{record.verb}:"), record.object_name or record.kind
+    verb, name = _VERBS.get(record.verb.replace("-", " "), f"{record.verb}:"), record.object_name or record.kind
+    if record.kind == "several":  # such as `group/web`
+        name = ", ".join(one.replace("/", " ", 1) for one in name.split(", "))
+    elif record.verb in {"create", "delete", "set"} and record.object_name:
+        name = f"{readable(record.kind)} {name}"
     return verb.replace("{}", name) if "{}" in verb else f"{verb} {name}"
 
 
@@ -80,7 +91,8 @@ def change_line(clock: Clock, change: PastChange) -> ChangeLine:
         what = f"{record.object_name} joined the cluster"
     if record.objects:  # several changes that were made as one have a title, such as `Create shop`
         what = f"{record.author}: {record.object_name}"
-    more = "; ".join(filter(None, (record.reason, change.result)))
+    values = record.detail if record.verb.startswith(("set", "change")) else ""
+    more = "; ".join(filter(None, (values, record.reason, change.result)))
     return ChangeLine(clock.when(record.at), what, more or record.detail, f"/changes/{change.revision}")
 
 

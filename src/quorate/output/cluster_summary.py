@@ -133,6 +133,12 @@ def stranded(forecast: Forecast) -> dict[str, list[str]]:
     return found
 
 
+def endangered(summary: ClusterSummary) -> set[str]:
+    """Return the groups that the loss of some node would stop, also because the majority would be lost."""
+    online = (group.name for group in summary.status.groups if group.state == "online")
+    return {*stranded(summary.forecast), *(online if fatal_losses(summary.forecast) else ())}
+
+
 def next_owners(forecast: Forecast) -> dict[str, str]:
     """Return the node that would take each group after the loss of its owner."""
     return {

@@ -20,6 +20,7 @@ from starlette.staticfiles import StaticFiles
 
 from quorate.model.history import PastChangeView
 from quorate.output.changes import change_line
+from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import incident_page as incident_text
 from quorate.output.render import plain_lines
 from quorate.runtime.routes import Route
@@ -34,23 +35,26 @@ from quorate.schema.quorum import LossAnswer, QuorumView
 from quorate.web.budgets import Budgets
 from quorate.web.changing import Changing
 from quorate.web.cluster_now import ClusterNow
-from quorate.web.cluster_settings import cluster_settings
 from quorate.web.dialogs import WAIT_S, Dialogs
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import Live
+from quorate.web.logs import last_lines, read_log
 from quorate.web.pages.dialog import undo_path
 from quorate.web.pages.find import find, find_act, find_page, find_settings, owner_of_settings
 from quorate.web.pages.groups import group_page, group_rows, has_columns
 from quorate.web.pages.long_lists import AFTER, MOST_ROWS, page_links
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
-from quorate.web.pages.overview import offline_by_request, overview
+from quorate.web.pages.overview import in_trouble, offline_by_request, overview
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
+from quorate.web.pages.settings import setting_row, value_changes
+from quorate.web.pages.trouble import Trouble, culprit, group_trouble, shown_log
 from quorate.web.protection import LimitedBodies, SafeHeaders, comes_from_own_page, read_form
 from quorate.web.results import Results
 from quorate.web.screen import Screen
 from quorate.web.service import NotDone, Service, or_no_changes
+from quorate.web.setup_pages import SetupPages
 from quorate.web.signing_in import SigningIn, session_of
 from quorate.web.views import Views
 from quorate.web.wizards import Wizards
@@ -76,19 +80,31 @@ class Console:
         self._health = HealthPages(service, self._screen, self._views, results)
         dialogs = Dialogs(service, self._screen.show, results, wait_s)
         self._changing = Changing(service, self._screen, dialogs, Wizards(service, dialogs, self._screen.show))
+        self._setup = SetupPages(service, self._screen, self._changing)
 
     def app(self) -> Starlette:
         """Return the application."""
         static, changing = StaticFiles(directory=Path(__file__).parent / "static"), self._changing
-        health = self._health
+        health, setup = self._health, self._setup
         return Starlette(
             routes=[
                 Route("/", self._page(self._overview)),
                 Route("/groups", self._page(self._groups)),
                 Route("/groups/{name}", self._page(self._group)),
                 Route("/resources/{name}", self._page(self._resource)),
-                Route("/settings", self._page(self._settings)),
-                Route("/settings/{kind}/{name}", self._page(self._settings)),
+                Route("/resources/{name}/log", self._page(self._log)),
+                Route("/users", self._page(setup.users)),
+                *self._dialog("/users/add", changing.set_password),
+                *self._dialog("/users/{id}/change", changing.set_password),
+                *self._dialog("/users/{id}/revoke", changing.revoke_user),
+                Route("/fencing", self._page(setup.fencing)),
+                Route("/fencing/test", self._page(health.test_device, changes=True), methods=["POST"]),
+                *self._dialog("/fencing/add", changing.set_device),
+                *self._dialog("/fencing/{id}/change", changing.set_device),
+                *self._dialog("/fencing/{id}/delete", changing.delete_device),
+                *self._dialog("/cluster/{verb}", changing.act_on_cluster),
+                Route("/settings", self._page(setup.settings)),
+                Route("/settings/{kind}/{name}", self._page(setup.settings)),
                 *self._dialog("/settings/{kind}/{name}/{property}", changing.change_setting),
                 Route("/find", self._page(self._find)),
                 Route("/nodes", self._page(self._nodes)),
@@ -187,7 +203,18 @@ class Console:
             else None
         )
         content = overview(summary, last, changes, dict(zip(names, found, strict=True)))
-        return self._screen.show("overview.html", session, summary, "overview", content=content)
+        troubles = await asyncio.gather(*(self._trouble(session, summary, group) for group in in_trouble(summary)))
+        return self._screen.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
+
+    async def _trouble(self, session: str, summary: ClusterSummary, group: GroupView) -> Trouble | None:
+        """Return the box of a group for the overview, or None if the group was deleted meanwhile."""
+        path = f"/v1/groups/{quote(group.name)}/explanation"
+        try:
+            found = await self._service.read(session, path, GroupExplanation)
+        except NotDone:
+            return None
+        log = await last_lines(self._service, session, summary, culprit(group.resources))
+        return group_trouble(summary, group, found, log)
 
     async def _groups(self, request: Request, session: str) -> Response:
         summary, asked = await self._screen.summary(session), request.query_params
@@ -207,7 +234,8 @@ class Console:
             self._service.history(session, limit="6", object=name),
             self._service.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
         )
-        content = group_page(summary, group, found, dependencies, changes, incidents)
+        log = await last_lines(self._service, session, summary, culprit(group.resources))
+        content = group_page(summary, group, found, dependencies, changes, incidents, log)
         month = await self._health.this_month(session, summary.me, group.name)
         return self._screen.show("group.html", session, summary, "groups", content=content, month=month)
 
@@ -221,8 +249,17 @@ class Console:
             self._service.read(session, f"{path}/impact", ImpactView),
             self._service.history(session, limit="6", object=name),
         )
-        content = resource_page(summary, resource, found, impact, changes)
+        log = await last_lines(self._service, session, summary, culprit((resource,)))
+        content = resource_page(summary, resource, found, impact, changes, log)
         return self._screen.show("resource.html", session, summary, "groups", content=content)
+
+    async def _log(self, request: Request, session: str) -> Response:
+        path = f"/v1/resources/{quote(request.path_params['name'], safe='')}"
+        summary, resource = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, path, ResourceView)
+        )
+        log = shown_log(summary.clock, resource, await read_log(self._service, session, resource))
+        return self._screen.show("log.html", session, summary, "groups", resource=resource, log=log)
 
     async def _find(self, request: Request, session: str) -> Response:
         summary, text = await self._screen.summary(session), request.query_params.get("q", "")
@@ -240,19 +277,10 @@ class Console:
             "",
             content=found,
             text=text,
-            settings=settings,
+            settings=[setting_row(kind, one) for one in settings],
             owner=name,
             settings_path=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
         )
-
-    async def _settings(self, request: Request, session: str) -> Response:
-        """Show the settings of an object. The page of the cluster also has people, tokens, devices and backups."""
-        summary, (kind, name, found) = await asyncio.gather(
-            self._screen.summary(session), self._changing.properties(request, session)
-        )
-        here = f"/settings/{kind}/{quote(name, safe='') or 'all'}"
-        more = None if kind != "cluster" else await cluster_settings(self._service, session)
-        return self._screen.show("settings.html", session, summary, "", content=found, name=name, here=here, more=more)
 
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
@@ -276,7 +304,7 @@ class Console:
     async def _changes(self, request: Request, session: str) -> Response:
         asked = request.query_params
         about = asked.get("object", "")
-        query = {name: value for name in ("object", AFTER) if (value := asked.get(name))}
+        query = {name: value for name in ("object", "text", AFTER) if (value := asked.get(name))}
         summary, changes = await asyncio.gather(
             self._screen.summary(session),
             self._service.history(session, limit=str(MOST_ROWS + 1), **query),
@@ -291,6 +319,7 @@ class Console:
             content=tuple(change_line(summary.clock, change) for change in page),
             total=changes.total,
             about=about,
+            text=asked.get("text", ""),
             links=page_links("/changes", asked.multi_items(), last),
         )
 
@@ -333,7 +362,13 @@ class Console:
             self._screen.summary(session), self._service.read(session, path, PastChangeView)
         )
         return self._screen.show(
-            "past-change.html", session, summary, "changes", content=found, undo=undo_path(summary, found)
+            "past-change.html",
+            session,
+            summary,
+            "changes",
+            content=found,
+            values=value_changes(found.objects),
+            undo=undo_path(summary, found),
         )
 
     async def _follow(self, request: Request, session: str) -> Response:

@@ -14,13 +14,16 @@ from starlette.responses import RedirectResponse, Response
 from quorate.model.history import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.schema.alerts import AlertReceiverView
+from quorate.schema.fencing import FenceDeviceView
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ResourceView
 from quorate.schema.properties import PropertyList, PropertyView
 from quorate.schema.resource_types import TypeList, TypeView
+from quorate.schema.users import UserList
 from quorate.web.dialogs import Dialogs
+from quorate.web.pages.access import device_dialog, password_dialog
 from quorate.web.pages.alerts import change_receiver_dialog, new_receiver_dialog
-from quorate.web.pages.dialog import Dialog, act_dialog, revert_dialog, settings_dialog, several_dialog
+from quorate.web.pages.dialog import Dialog, act_dialog, cluster_dialog, revert_dialog, settings_dialog, several_dialog
 from quorate.web.pages.drills import drill_dialog
 from quorate.web.pages.incidents import incident_page
 from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resource_dialog
@@ -80,12 +83,13 @@ class Changing:
     async def change_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the effects of new settings of a resource, or set them."""
         name = request.path_params["name"]
-        summary, resource = await asyncio.gather(
+        summary, resource, common = await asyncio.gather(
             self._screen.summary(session),
             self._service.read(session, f"/v1/resources/{quote(name, safe='')}", ResourceView),
+            self.settings_of(session, "resource", name),
         )
         chosen = await self._type(session, resource.type)
-        dialog = change_resource_dialog(request.url.path, resource, chosen, form)
+        dialog = change_resource_dialog(request.url.path, resource, chosen, common, form)
         return await self._dialogs.answer(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
@@ -98,7 +102,9 @@ class Changing:
 
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show what the end of somebody's session does, or end it."""
-        return await self._end(request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "sign-out"))
+        return await self._end(
+            request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "sign-out"), "/users"
+        )
 
     async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show what it does to revoke a join token, or revoke it."""
@@ -140,6 +146,41 @@ class Changing:
         words, path = ("alert", "delete"), ("alert-receivers",)
         return await self._end(request, session, form, "Delete receiver {}", "DELETE", path, words, "/alerts")
 
+    async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog that adds a user or changes one, or do that."""
+        name, role = request.path_params.get("id", ""), "viewer"
+        if name:
+            users = (await self._service.read(session, "/v1/users", UserList)).users
+            role = next((one.role for one in users if one.name == name and one.access == "password"), role)
+        dialog = password_dialog(request.url.path, name, role, form)
+        return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
+
+    async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show what it does to take the access of a user away, or do that."""
+        path, words = ("users", "revoke"), ("user", "revoke")
+        return await self._end(request, session, form, "Revoke the access of {}", "POST", path, words, "/users")
+
+    async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog that adds a fence device or changes one, or do that."""
+        summary, name = await self._screen.summary(session), quote(request.path_params.get("id", ""), safe="")
+        present = await self._service.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
+        dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), present, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show what it does to delete a fence device, or delete it."""
+        words = ("fence", "delete")
+        return await self._end(
+            request, session, form, "Delete fence device {}", "DELETE", ("fence",), words, "/fencing"
+        )
+
+    async def act_on_cluster(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the effects of an action on the whole cluster, or carry it out."""
+        dialog = cluster_dialog(request.url.path, request.path_params["verb"])
+        if dialog is None:
+            return self.unknown_page(request)
+        return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
+
     async def _end(
         self,
         request: Request,
@@ -160,7 +201,7 @@ class Changing:
             here=request.url.path,
             back=back,
             command=shlex.join(("quorate", *command, name)),
-            section="",
+            section="settings",
             role="administrator",
         )
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)

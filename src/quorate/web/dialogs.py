@@ -13,6 +13,7 @@ import shlex
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
 from typing import Final, Protocol
+from urllib.parse import quote
 
 from starlette.responses import RedirectResponse, Response
 
@@ -55,6 +56,8 @@ class Dialogs:
         """Show the dialog, or make its change if the person wants that and has seen the consequences."""
         problems, has_changed = tuple[Problem, ...](), False
         query = {**dialog.query, "reason": form.get("reason", "")}
+        if dialog.problems:
+            return self._page(session, summary, dialog, form, None, dialog.problems, (), has_changed=False)
         if form.get("do") == "it":
             if dialog.typed_name and form.get("typed_name", "").strip() != dialog.typed_name:
                 problems = (error("name_not_typed", where="typed_name", name=dialog.typed_name),)
@@ -70,6 +73,9 @@ class Dialogs:
         try:
             answer = await self._ask(session, dialog, query)
             preview, warnings = answer.preview, answer.warnings
+            if dialog.loses and preview is not None:
+                loss = await self._service.read(session, f"/v1/what-if/node-loss/{quote(dialog.loses)}", Preview)
+                preview = replace(loss, digest=preview.digest, has_changes=True)
         except NotDone as refused:
             if _may(summary, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
                 problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
@@ -112,6 +118,8 @@ class Dialogs:
                 past = await self._service.read(session, f"/v1/history/{change_id}", PastChangeView)
                 undo = f"/changes/{change_id}/revert" if past.objects else ""
         result = Result(dialog.what, made.outcome, made.problems, undo)
+        if dialog.loses:  # nothing tries again
+            result = replace(result, failure="this has failed")
         if made.outcome in {"done", "failed"} or not change_id:
             self._results.note(session, result)
             return

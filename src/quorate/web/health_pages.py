@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable
 from typing import Final
+from urllib.parse import quote
 
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
@@ -14,6 +16,7 @@ from quorate.schema.alerts import AlertList, AlertReceiverList
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import DrillList
+from quorate.schema.fencing import FenceTest
 from quorate.schema.objects import WhoAmI
 from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import GroupMonth, availability_page, group_month
@@ -27,7 +30,7 @@ from quorate.web.views import Views
 
 AVAILABILITY: Final = "/v1/availability"
 TEST_WAIT_S: Final = 2.0
-"""Most receivers get a test message within this time. The page does not wait longer for the others."""
+"""Most tests of receivers and fence devices end within this time. The page does not wait longer for the others."""
 
 
 class HealthPages:
@@ -64,28 +67,44 @@ class HealthPages:
             self._service.read(session, "/v1/alerts", AlertList),
         )
         content = alerts_page(summary, receivers.receivers, found)
-        return self._screen.show("alerts.html", session, summary, "incidents", content=content)
+        return self._screen.show("alerts.html", session, summary, "settings", content=content)
 
     async def send_test(self, request: Request, session: str) -> Response:
         """Send a test message. The next pages say what has become of it."""
         receiver = (await read_form(request)).get("receiver", "")
 
-        async def send() -> ChangeResponse:
-            problems = tuple[Problem, ...]()
+        async def send() -> tuple[Problem, ...]:
+            sent = await self._service.send_test(session, receiver)
+            problem = error("alert_not_sent", node=sent.answered_by, receiver=receiver, why=sent.problem)
+            return () if sent.succeeded else (problem,)
+
+        return await self._test(session, f"Send a test message to {receiver}", send(), "/alerts")
+
+    async def test_device(self, request: Request, session: str) -> Response:
+        """Test a fence device. The next pages say what has become of the test."""
+        device = (await read_form(request)).get("device", "")
+
+        async def ask() -> tuple[Problem, ...]:
+            found = await self._service.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTest)
+            failed = (f"{one.node}: {one.found}".removeprefix(": ") for one in found.checks if not one.succeeded)
+            problem = error("device_test_failed", node=found.answered_by, device=device, why="; ".join(failed))
+            return () if found.succeeded else (problem,)
+
+        return await self._test(session, f"Test fence device {device}", ask(), "/fencing")
+
+    async def _test(self, session: str, what: str, test: Awaitable[tuple[Problem, ...]], back: str) -> Response:
+        async def run() -> ChangeResponse:
             try:
-                sent = await self._service.send_test(session, receiver)
-                if not sent.succeeded:
-                    problems = (error("alert_not_sent", node=sent.answered_by, receiver=receiver, why=sent.problem),)
+                problems = await test
             except NotDone as refused:
                 problems = refused.problems
             outcome = "failed" if problems else "done"
-            return ChangeResponse(id="", name=receiver, changed=False, outcome=outcome, problems=problems)
+            return ChangeResponse(id="", name=what, changed=False, outcome=outcome, problems=problems)
 
-        sending = start_task(send(), "test message")
-        result = Result(f"Send a test message to {receiver}", "pending", failure="this has failed")
-        self._results.follow(session, result, sending)
-        await asyncio.wait({sending}, timeout=TEST_WAIT_S)
-        return RedirectResponse("/alerts", 303)
+        running = start_task(run(), "test")
+        self._results.follow(session, Result(what, "pending", failure="this has failed"), running)
+        await asyncio.wait({running}, timeout=TEST_WAIT_S)
+        return RedirectResponse(back, 303)
 
     async def drills(self, request: Request, session: str) -> Response:
         """Show the last drills, and what a drill can do."""
@@ -95,5 +114,5 @@ class HealthPages:
         )
         content = drills_page(summary, found)
         return self._screen.show(
-            "drills.html", session, summary, "incidents", content=content, kinds=KINDS, schedule=SCHEDULE
+            "drills.html", session, summary, "settings", content=content, kinds=KINDS, schedule=SCHEDULE
         )

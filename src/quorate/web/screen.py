@@ -16,7 +16,7 @@ from quorate.schema.objects import WhoAmI
 from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.cluster_now import ClusterNow
-from quorate.web.pages.settings import shown_value
+from quorate.web.pages.remedies import remedy_of
 from quorate.web.protection import own_text
 from quorate.web.results import Results
 from quorate.web.service import Service
@@ -40,7 +40,7 @@ class Screen:
             voters=drawing.voters,
             tree=drawing.tree,
             course=drawing.course,
-            shown_value=shown_value,
+            remedy_of=remedy_of,
             acts_of=acts_of,
             MOST_DOTS=MOST_DOTS,
         )

@@ -104,7 +104,9 @@ class Wizards:
             file=file_of(answers) if answers.get("name") else "",
         )
         # The answer to a form can only be shown again, by the Back button, if the browser may keep it.
-        page.headers["cache-control"] = "private, no-cache"
+        # But no browser may keep a password.
+        if not any(answers.get(one.name) for known in TEMPLATES for one in known.questions if one.is_secret):
+            page.headers["cache-control"] = "private, no-cache"
         return page
 
     async def choose_quorum(

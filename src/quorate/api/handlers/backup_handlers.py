@@ -34,8 +34,12 @@ async def restore(call: Call[RestoreRequest]) -> RestoreAnswer:
 
 
 async def list_history(call: Call[NoInput]) -> PastChanges:
-    """List past changes, the newest first. `object` is the name or id of an object."""
-    return await history_reading.list_history(call.context, call.part, call.query.get("object", ""))
+    """List past changes, the newest first. `object` is the name or id of an object.
+
+    With `text`, list only the changes whose author, object, reason or values contain all its words.
+    """
+    about, text = call.query.get("object", ""), call.query.get("text", "")
+    return await history_reading.list_history(call.context, call.part, about, text)
 
 
 async def show_difference(call: Call[NoInput]) -> Difference:

@@ -8,18 +8,24 @@ change replaced.
 
 from __future__ import annotations
 
-from typing import TypeVar
+import textwrap
+from collections.abc import Iterable
+from typing import Final, TypeVar
 
 from quorate.control.execution.change import Change, put
-from quorate.control.execution.specifications import class_of, known_record, to_plain
+from quorate.control.execution.specifications import class_of, known_record, object_change, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import created_domains
 from quorate.model import keys
 from quorate.model.base import Value, decode, replace
-from quorate.model.history import Edit, pack
-from quorate.model.records import Absent, Guard, Put, guard
+from quorate.model.common_properties import CLASSES, find_common
+from quorate.model.enrolment import AuditRecord
+from quorate.model.history import Edit, FieldChange, pack
+from quorate.model.records import Absent, Guard, Put, Write, guard
+from quorate.model.resources.properties import with_unit
 
 A = TypeVar("A", bound=Value)
+DETAIL_LENGTH: Final = 300
 
 
 def audit_id(change: Change[A]) -> str:
@@ -53,5 +59,24 @@ def with_former_values(view: ClusterView, change: Change[A]) -> Change[A]:
             guards.append(guard(write.key, known))
     if not edits:
         return change
+    writes = (_with_values(view, one, edits) if one.key == keys.AUDIT + own else one for one in change.writes)
     kept = put(keys.PAST + own, pack(tuple(edits)))
-    return replace(change, guards=(*change.guards, *guards), writes=(*change.writes, kept))
+    return replace(change, guards=(*change.guards, *guards), writes=(*writes, kept))
+
+
+def _with_values(view: ClusterView, write: Write, edits: Iterable[Edit]) -> Write:
+    """Return the write of an audit record with the new values, if it is about settings and does not name them."""
+    assert isinstance(write, Put), write
+    record = decode(write.value, AuditRecord, write.key)
+    if record.detail or record.verb not in {"set", "change", "set-dependency"}:
+        return write
+    objects = filter(None, (object_change(view, edit.key, edit.before, edit.after) for edit in edits))
+    detail = ", ".join(_new_value(one.kind, field) for one in objects for field in one.fields)
+    return put(write.key, replace(record, detail=textwrap.shorten(detail, DETAIL_LENGTH, placeholder=" …")))
+
+
+def _new_value(kind: str, field: FieldChange) -> str:
+    definition = find_common(CLASSES[kind].settable, field.field) if kind in CLASSES else None
+    value = field.after if definition is None else with_unit(definition, field.after)
+    text = ",".join(map(str, value)) if isinstance(value, list) else "" if value is None else value
+    return f"{field.field.rpartition('.')[2]}={text}"

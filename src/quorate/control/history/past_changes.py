@@ -218,10 +218,11 @@ LIMIT_DEFAULT: Final = 50
 """The number of changes in an answer if the client gives no limit."""
 
 
-async def list_history(context: Context, part: ListPart, about: str) -> PastChanges:
+async def list_history(context: Context, part: ListPart, about: str, text: str = "") -> PastChanges:
     """Return the newest changes, or those before the change `part.after`, which is given by its id or revision.
 
-    `about` selects the changes of one object by its name or id. Raises Refused or TemporarilyRefused.
+    `about` selects the changes of one object by its name or id, and `text` those whose records contain all its words.
+    Raises Refused or TemporarilyRefused.
     """
     wanted = part.limit or LIMIT_DEFAULT
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_LIMIT_S)
@@ -229,7 +230,7 @@ async def list_history(context: Context, part: ListPart, about: str) -> PastChan
     found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(context.view, about)
     for item in sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=True):
         is_known = before is not None and item.mod_revision >= before
-        if not about and (is_known or len(found) >= wanted):
+        if not about and not text and (is_known or len(found) >= wanted):
             total += 1  # nobody needs to read this record
             continue
         try:
@@ -238,6 +239,9 @@ async def list_history(context: Context, part: ListPart, about: str) -> PastChan
             damaged.append(item.key)
             continue
         if about and not _is_named(names, record.object_name, record.object_id, *record.objects):
+            continue
+        told = f"{record.author} {record.verb} {record.kind} {record.object_name} {record.reason} {record.detail}"
+        if not all(word in told.casefold() for word in text.casefold().split()):
             continue
         total += 1
         if not is_known and len(found) < wanted:

@@ -279,8 +279,18 @@ PROBLEMS: Final[Messages] = {
     ),
     "answer_missing": Message(
         "this field is empty",
-        cause="The assistant of the console needs an answer to this question.",
+        cause="The console needs an answer to this question.",
         remedy="fill it in",
+    ),
+    "secret_in_field": Message(
+        "{property} looks like a secret, and everybody can read the parameters",
+        cause="A dialog of the console has got a secret in a field whose value is not encrypted.",
+        remedy="use the field for the password, or --secret-file on the command line",
+    ),
+    "device_test_failed": Message(
+        "{node} cannot use {device}: {why}",
+        cause="The test of a fence device in the console has failed.",
+        remedy="correct the settings of the device, or let the node reach it",
     ),
     "name_not_typed": Message(
         "nothing was changed, because the name was not typed",

@@ -7,14 +7,27 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
+from quorate.model.amounts import amount_text
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.history import PastChangeView
+from quorate.model.problems import Problem
+from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.shown_text import counted
 from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, command_line, path_of_act
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeRequest, SeveralChanges
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
-from quorate.web.pages.settings import command_to_set, label, read_value, shown_value
+from quorate.web.pages.settings import (
+    ValueChanges,
+    by_section,
+    command_to_set,
+    definition_of,
+    in_words,
+    label,
+    read_value,
+    section_of,
+    value_changes,
+)
 
 Form = Mapping[str, str]
 ENDS_NODE: Final = frozenset(("stop", "restart", "evict"))
@@ -37,6 +50,10 @@ class Field(LocalValue):
     """Values that people can choose instead of typing."""
     is_secret: bool = False
     """True if the browser must not show what people type."""
+    is_long: bool = False
+    """True if the value needs the whole width, as a command does."""
+    section: str = ""
+    """The heading of this field and of its neighbours with the same heading."""
 
 
 class Dialog(LocalValue):
@@ -74,6 +91,12 @@ class Dialog(LocalValue):
     """False if the console cannot choose the id of the change, because another node carries it out."""
     has_override: bool = False
     """True if people can make the change although something forbids it."""
+    problems: tuple[Problem, ...] = ()
+    """What is wrong with the fields, so that the cluster cannot be asked yet."""
+    loses: str = ""
+    """The node that the change switches off. The consequences are those of its loss."""
+    undoes: tuple[ValueChanges, ...] = ()
+    """The values of the past change that this one takes back."""
 
     @property
     def what(self) -> str:
@@ -122,6 +145,7 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
         undo=_undo(kind, name, verb, action, summary),
         has_id=not action.is_done_by_node,
         has_override=bool(action.override) and not form.get(OVERRIDE),
+        loses=name if verb == "fence" else "",
     )
 
 
@@ -186,37 +210,69 @@ def _path_back(groups: Sequence[tuple[str, str]]) -> str:
 
 def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyView], form: Form) -> Dialog:
     """Return the dialog that changes one setting of an object, or several together."""
-    texts = {one.name: form.get(SETTING + one.name, shown_value(one.value)) for one in known}
-    changed = {one.name: one for one in known if len(known) == 1 or texts[one.name] != shown_value(one.value)}
-    values = {one.name: read_value(one.kind, texts[one.name]) for one in changed.values()}
-    about = f"{known[0].name} of {name}" if len(known) == 1 else f"settings of {name}"
+    texts = typed_settings(kind, known, form)
+    changed = texts if len(known) == 1 else changed_settings(kind, known, texts)
+    values = {one.name: read_value(one.kind, texts[one.name]) for one in known if one.name in changed}
+    about = f"{label(known[0].name).lower()} of {name}" if len(known) == 1 else f"settings of {name}"
     return Dialog(
         title="Change {}",
-        name=about if name else about.partition(" of ")[0],
+        name=about.removesuffix(" of "),
         method="PATCH",
         path="/v1/properties",
         here=here,
         back=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
-        command=command_to_set(kind, name, {key: texts[key] for key in changed}),
-        section="",
+        command=command_to_set(kind, name, changed),
+        section="settings" if kind == "cluster" else "",
         body=SetPropertiesRequest(objects=(ObjectPropertiesRequest(kind=kind, name=name, properties=values),)),
-        fields=tuple(_setting_field(one, texts[one.name], has_name=len(known) > 1) for one in known),
+        fields=tuple(setting_field(kind, one, texts[one.name]) for one in by_section(known)),
         role="administrator",
     )
 
 
-def _setting_field(known: PropertyView, text: str, *, has_name: bool) -> Field:
-    choices = known.choices or (("yes", "no") if known.kind == "boolean" else ())
-    limits = f"{known.minimum:.0f} to {known.maximum:.0f}" if None not in (known.minimum, known.maximum) else ""
-    unit = f"in {known.unit}" if known.unit else ""
-    default = f"default: {shown_value(known.default) or 'none'}"
+def typed_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
+    """Return the text in the field of each setting."""
+    return {one.name: form.get(SETTING + one.name, in_words(kind, one.name, one.value)) for one in known}
+
+
+def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
+    """Return the texts that differ from the present values."""
+    return {one.name: texts[one.name] for one in known if texts[one.name] != in_words(kind, one.name, one.value)}
+
+
+def setting_field(kind: str, known: PropertyView, text: str) -> Field:
+    """Return the field of a setting that all objects of a kind have."""
+    definition, low, high = definition_of(kind, known.name), known.minimum, known.maximum
+    named = tuple(word for _, word in definition.named_numbers) if definition is not None else ()
+    choices, limits = known.choices or (("yes", "no") if known.kind == "boolean" else ()), ""
+    if low is not None and high is not None:
+        if high - low < len(named):  # every number has a word
+            choices = named
+        elif high != NEVER_MS:
+            limits = f"{amount_text(low, known.unit)} to {amount_text(high, known.unit)}"
+    default = in_words(kind, known.name, known.default)
     return Field(
         SETTING + known.name,
-        label(known.name, known.unit) if has_name else known.words,
+        label(known.name),
         text,
         (("", "default"), *((value, value) for value in choices)) if choices else (),
-        "; ".join(filter(None, (known.words if has_name else "", unit, limits, default))),
+        "; ".join(filter(None, (known.words, limits, default and f"default: {default}"))),
+        named,
+        is_long=known.name == "health_check",
+        section=section_of(known.name),
     )
+
+
+def cluster_dialog(here: str, verb: str) -> Dialog | None:
+    """Return the dialog of a remedy that is about the whole cluster, or None if there is none with this name."""
+    known: dict[str, tuple[str, str, dict[str, object]]] = {
+        "resume-failover": ("Resume failover", "resume-failover", {}),
+        "end-maintenance": ("End the maintenance of the cluster", "maintenance --off", {"on": False}),
+    }
+    if verb not in known:
+        return None
+    title, words, body = known[verb]
+    path = f"/v1/cluster/{words.split()[0]}"
+    return Dialog(title, "", "POST", path, here, "/", f"quorate cluster {words}", "overview", body)
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
@@ -254,6 +310,6 @@ def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
                 (("", "keep the later changes, and do nothing"), ("yes", "undo the later changes, too")),
             ),
         ),
-        note="Only the settings that this change has touched get their former values.",
+        undoes=value_changes(past.objects),
         role="administrator",
     )

@@ -105,7 +105,7 @@ def drill_dialog(here: str, kind: str, summary: ClusterSummary, form: Form) -> D
         here=here,
         back="/drills",
         command=shlex.join(("quorate", "drill", known, field.value, "--wait")),
-        section="incidents",
+        section="settings",
         body={"kind": known, "target": field.value},
         fields=(field,),
         note=f"{note} A drill begins only if the whole cluster works, and if no group would stay offline.",

@@ -20,7 +20,9 @@ WORDS: Final = {
     ("nodes", "delete"): "evict",
 }
 """Words that people type for acts with other names."""
-PAGES: Final = frozenset({"alerts", "availability", "changes", "drills", "incidents", "networks", "quorum", "settings"})
+PAGES: Final = frozenset(
+    {"alerts", "availability", "changes", "drills", "fencing", "incidents", "networks", "quorum", "settings", "users"}
+)
 """The pages that people can open by their names."""
 
 

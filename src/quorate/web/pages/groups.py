@@ -10,7 +10,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
-from quorate.output.cluster_summary import ClusterSummary, as_shown, is_served, is_under_way, next_owners, stranded
+from quorate.output.cluster_summary import ClusterSummary, as_shown, endangered, is_served, next_owners
 from quorate.output.signs import Sign, sign_of_group, sign_of_resource
 from quorate.output.times import DAY_S
 from quorate.schema.dependencies import DependencyView, GroupDependencies
@@ -19,8 +19,8 @@ from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import GroupView, NodeView, PlacesList, ReplicationView, ResourceView
 from quorate.web.pages.long_lists import MOST_ROWS
-from quorate.web.pages.remedies import Remedy, placement_remedies
 from quorate.web.pages.settings import shown_value
+from quorate.web.pages.trouble import ShownLog, Trouble, group_trouble
 
 MOST_COLUMNS: Final = 16
 _PLACEMENT: Final = {
@@ -47,6 +47,7 @@ class GroupRow(LocalValue):
     """The nodes on which the group could run now."""
     since: str
     priority: PropertyValue
+    addresses: tuple[str, ...]
 
 
 class GroupRows(LocalValue):
@@ -76,11 +77,11 @@ def has_columns(summary: ClusterSummary) -> bool:
 
 
 def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, shown: str, after: str) -> GroupRows:
-    """Return the groups whose name, owner, state or resource type contains `text`.
+    """Return the groups whose name, owner, state, address or resource type contains `text`.
 
     `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page begins after the group `after`.
     """
-    risky = stranded(summary.forecast)
+    risky = endangered(summary)
     next_nodes = next_owners(summary.forecast)
     groups = sorted(summary.status.groups, key=lambda group: group.name)
     wanted = text.casefold()
@@ -106,6 +107,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
             could.get(group.name, frozenset()),
             summary.clock.when(group.since) if group.since else "",
             group.properties.get("priority"),
+            _addresses(group),
         )
         for group in page
     )
@@ -124,20 +126,26 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     )
 
 
+def _addresses(group: GroupView) -> tuple[str, ...]:
+    """Return the addresses at which clients reach a group."""
+    return tuple(str(one.properties.get("address", "")) for one in group.resources if one.type == "ip_address")
+
+
 def _has_moved(summary: ClusterSummary, group: GroupView) -> bool:
     return bool(group.since) and summary.clock.age_s(group.since) < DAY_S
 
 
 def _summary(groups: Iterable[GroupView], at_risk: int) -> str:
     states = Counter(sign_of_group(group.state, group.desired_state)[1] for group in groups)
-    parts = [f"{count} {words}" for words, count in states.most_common()]
-    if at_risk and parts:
-        parts[0] += f", {at_risk} of them at risk"
+    parts = [
+        f"{count} {words}" + (f", {at_risk} of them at risk" if at_risk and words == "online" else "")
+        for words, count in states.most_common()
+    ]
     return "; ".join(parts)
 
 
 def _words(group: GroupView) -> Iterable[str]:
-    return group.name, group.owner, group.state, *(resource.type for resource in group.resources)
+    return group.name, group.owner, group.state, *_addresses(group), *(resource.type for resource in group.resources)
 
 
 class ResourceRow(LocalValue):
@@ -170,12 +178,10 @@ class GroupPage(LocalValue):
     since: str
     is_wanted: bool
     """True if somebody wants the group to be online."""
-    is_at_risk: bool
-    risk: str
-    remedies: tuple[str, ...]
-    placement_remedies: tuple[Remedy, ...]
-    """What would let another node take the group, if it is at risk."""
+    is_running: bool
+    trouble: Trouble | None
     headline: str
+    """Empty if the box has the headline."""
     why: tuple[str, ...]
     resources: tuple[ResourceRow, ...]
     lanes: tuple[int, ...]
@@ -193,16 +199,13 @@ def group_page(
     dependencies: GroupDependencies,
     changes: PastChanges,
     incidents: IncidentList,
+    log: ShownLog | None,
 ) -> GroupPage:
     """Return the content of the page of one group."""
     group = as_shown(group, summary.clock)
-    nodes = stranded(summary.forecast).get(group.name, [])
     states = {node.name: node.state for node in summary.status.nodes}
-    if not is_served(group):
-        risk = "" if is_under_way(group) else f"{group.name} is not online."
-    else:
-        risk = f"If {' or '.join(nodes)} is lost, no other node can take {group.name}." if nodes else ""
-    since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
+    trouble = group_trouble(summary, group, found, log)
+    is_told = trouble is not None and trouble.headline == found.headline
     ordered, lanes, lines = _in_start_order(dependencies.resources)
     sign = sign_of_group(group.state, group.desired_state, is_old=summary.is_old)
     taken = taken_offline(summary.clock, changes, group.name) if sign[0] == "off" else ""
@@ -214,12 +217,10 @@ def group_page(
         owner=group.owner,
         since=summary.clock.when(group.since) if group.since else "",
         is_wanted=group.desired_state == "online",
-        is_at_risk=bool(nodes),
-        risk=risk,
-        remedies=found.what_would_help,
-        placement_remedies=placement_remedies(found, since) if nodes else (),
-        headline=found.headline,
-        why=(*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
+        is_running=group.state == "online",
+        trouble=trouble,
+        headline="" if is_told else found.headline,
+        why=found.why_here if is_told else (*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
         resources=tuple(_resource_row(summary, resources[name]) for name in ordered if name in resources),
         lanes=lanes,
         lines=lines,
@@ -227,7 +228,7 @@ def group_page(
         places=tuple(
             PlaceRow(
                 one.node,
-                "here" if one.owner else "down" if states.get(one.node) == "down" else "yes" if one.rank else "no",
+                "down" if states.get(one.node) == "down" else "here" if one.owner else "yes" if one.rank else "no",
                 "" if one.owner else one.why,
             )
             for one in sorted(found.nodes, key=lambda one: one.node)
@@ -278,6 +279,8 @@ def _in_start_order(
 def _settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
     """Return the settings that decide where the group runs."""
     shown = [("Preferred owners", ", ".join(group.preferred_owners) or "none"), ("Failback", group.failback)]
+    if group.depends_on:
+        shown.insert(0, ("Depends on", group.depends_on))
     for name, words in _PLACEMENT.items():
         if (value := group.properties.get(name)) not in (None, "", []):
             shown.append((words, shown_value(value)))

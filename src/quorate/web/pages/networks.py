@@ -174,5 +174,6 @@ def _in_words(path: PathView, found: PathMatrix) -> OnePath:
         facts.insert(0, ("Round trip", f"{path.round_trip_us / 1000:.2f} ms"))
     if path.measured:
         lately = f"{path.missing} of the last {counted(path.expected, 'heartbeat')} did not arrive"
+        lately = lately if path.missing else "every heartbeat has arrived"
         facts.insert(0, ("Lately", lately if path.heard else "no heartbeat arrives"))
     return OnePath(path.network, path.sender, path.hearer, tuple(facts))

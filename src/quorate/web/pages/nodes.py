@@ -14,6 +14,7 @@ from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import InterfaceList, InterfaceView, NodeView
 from quorate.schema.previews import LossView
+from quorate.web.pages.trouble import Trouble, node_trouble
 
 MOST_NAMES: Final = 5
 """Longer lists of groups with the same reason are only counted."""
@@ -29,6 +30,8 @@ class NodeRow(LocalValue):
     groups: int
     version: str
     note: str
+    act: str
+    """The act that the list offers; empty if the node is not there."""
 
 
 def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
@@ -42,6 +45,7 @@ def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
             len(node.groups),
             node.version,
             _note(node),
+            {"up": "drain", "paused": "resume", "draining": "resume"}.get(node.state, ""),
         )
         for node in summary.status.nodes
     )
@@ -75,10 +79,7 @@ class NodePage(LocalValue):
     node: NodeView
     sign: Sign
     since: str
-    headline: str
-    why: tuple[str, ...]
-    remedies: tuple[str, ...]
-    leaving: tuple[str, ...]
+    trouble: Trouble | None
     groups: tuple[HostedGroup, ...]
     elsewhere: tuple[tuple[str, str], ...]
     interfaces: tuple[InterfaceView, ...]
@@ -128,10 +129,7 @@ def node_page(
         node=node,
         sign=sign_of_node(node),
         since=_since(summary, node),
-        headline=found.headline,
-        why=found.why_so,
-        remedies=found.what_would_help,
-        leaving=found.leaving,
+        trouble=node_trouble(node, found),
         groups=groups,
         elsewhere=tuple(elsewhere),
         interfaces=tuple(one for one in interfaces.interfaces if one.node == node.name),

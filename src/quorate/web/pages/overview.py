@@ -40,6 +40,8 @@ SHOWN_ELSEWHERE: Final = frozenset((
 """Problems of the status that the three answers and the map show."""
 MOST_OFFLINE: Final = 3
 """The overview names at most so many groups that are offline by request."""
+MOST_BOXES: Final = 2
+"""The overview explains at most so many groups that are not served."""
 
 
 class Question(LocalValue):
@@ -105,6 +107,11 @@ def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
     return names if len(names) <= MOST_OFFLINE else ()
 
 
+def in_trouble(summary: ClusterSummary) -> list[GroupView]:
+    """Return the groups that the overview explains."""
+    return [group for group in unserved(summary.status) if not is_under_way(group)][:MOST_BOXES]
+
+
 def overview(
     summary: ClusterSummary, last: IncidentView | None, changes: PastChanges, offline: Mapping[str, PastChanges]
 ) -> Overview:
@@ -144,10 +151,8 @@ def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]
     if not unserved(status):
         return Question(question, Answer("on", "Yes, all of it."), text, then="It was.")
     found = served(status)
-    missing = next((group for group in unserved(status) if not is_under_way(group)), unserved(status)[0])
-    reason = next((one.last_failure or one.detail for one in missing.resources if one.last_failure or one.detail), "")
     words = Answer(found.sign, f"{found.words}.", found.link, found.name)
-    return Question(question, words, f"{reason or 'The page of the group says why'}. {text}", found.link, "See why")
+    return Question(question, words, text, found.link, "See the group" if found.name else "See them")
 
 
 def _risk_question(summary: ClusterSummary) -> Question:
@@ -159,13 +164,17 @@ def _risk_question(summary: ClusterSummary) -> Question:
     if not groups:
         if summary.is_old:
             return Question(question, Answer("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
+        if unserved(summary.status):
+            is_online = any(group.state == "online" for group in summary.status.groups)
+            more = "The groups that are online survive the loss of any one node." if is_online else ""
+            return Question(question, Answer("off", "Nothing else." if is_online else "No group is online."), more)
         more = "After the loss of any one node, all groups run on other nodes."
         return Question(question, Answer("on", "Nothing."), more, then="Nothing was.")
     name, nodes = next(iter(groups.items()))
     if len(groups) > 1:
         answer = Answer("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
         return Question(question, answer, f"They are {listed(list(groups)[:5])}.", "/groups?show=at-risk", "See them")
-    more = f"If {listed(nodes, 'or')} is lost, no other node can take it. All other groups survive any one loss."
+    more = f"If {listed(nodes, 'or')} is lost, no other node can take it. The other online groups survive any one loss."
     answer = Answer("risk", "has no failover target.", f"/groups/{name}", name)
     return Question(question, answer, more, f"/groups/{name}", "See what would help")
 
@@ -197,15 +206,17 @@ def _column(
     sign, words = sign_of_node(node)
     moved = {one.group: one for one in last.groups} if last is not None else {}
     if node.state in {"down", "in_quarantine"}:
-        went = [one for one in moved.values() if one.former == node.name and one.owner != node.name]
+        went = [one for one in moved.values() if one.former == node.name and one.owner not in {"", node.name}]
         gone = [PlacedGroup(one.group, "", "", went_to=one.owner) for one in sorted(went, key=lambda one: one.group)]
-        return NodeColumn(node.name, sign, words, True, len(here), tuple(gone))
+        left = (PlacedGroup(one.name, *sign_of_group(one.state, one.desired_state)) for one in here)
+        return NodeColumn(node.name, sign, words, True, len(here), (*left, *gone))
+    came = {name: one.former for name, one in moved.items() if one.owner == node.name != one.former}
     shown = [group for group in here if not is_served(group) or group.name in risky] if is_large else here
     placed = tuple(
         PlacedGroup(
             group.name,
             *sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
-            came_from=moved[group.name].former if group.name in moved and moved[group.name].owner == node.name else "",
+            came_from=came.get(group.name, ""),
         )
         for group in sorted(shown, key=lambda one: one.name)
     )

@@ -1,27 +1,128 @@
-"""What would let another node take a group, each with the page or dialog where people can do it."""
+"""What would help, each with buttons for the pages or dialogs where people can do it.
+
+Explanations and problems name commands. The console shows a button in the place of each command that it can do itself.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import re
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.names import full_name
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import capitalized, counted
+from quorate.output.actions import ACTIONS, Kind
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
+from quorate.web.pages.dialog import SETTING
 
 MOST_REMEDIES: Final = 3
+_COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
+_KINDS: Final[Mapping[str, Kind]] = {"group": "groups", "node": "nodes", "resource": "resources"}
+
+
+class Button(LocalValue):
+    """A link that looks like a button. As everywhere, its words end with "…" if it opens a dialog."""
+
+    words: str
+    link: str
+
+    @property
+    def is_dialog(self) -> bool:
+        """Return True if the link leads to a dialog."""
+        return self.words.endswith("…")
 
 
 class Remedy(LocalValue):
     """One thing that would help."""
 
     words: str
-    link: str
-    button: str
-    is_dialog: bool = False
+    buttons: tuple[Button, ...] = ()
+
+
+def page_of(kind: Kind, name: str) -> str:
+    """Return the path of the page of an object."""
+    return f"/{kind}/{quote(name, safe='')}"
+
+
+def see(kind: Kind, name: str) -> Button:
+    """Return the button that leads to the page of an object."""
+    return Button(f"See {name}", page_of(kind, name))
+
+
+def act(kind: Kind, name: str, verb: str, **query: str) -> Button:
+    """Return the button that opens the dialog of an act."""
+    link = f"{page_of(kind, name)}/{verb}{'?' if query else ''}{urlencode(query)}"
+    return Button(f"{ACTIONS[kind, verb].title.replace('{}', name)}…", link)
+
+
+def change(resource: str) -> Button:
+    """Return the button that opens the dialog with the settings of a resource."""
+    return Button(f"Change {resource.rpartition('/')[2]}…", f"{page_of('resources', resource)}/change")
+
+
+def remedy_of(text: str) -> Remedy:
+    """Return a remedy with buttons in the place of its commands. Commands that the console cannot do stay as text."""
+    buttons = list[Button]()
+
+    def without_command(found: re.Match[str]) -> str:
+        try:
+            button = _button(shlex.split(found["words"]))
+        except ValueError:  # a quoted value goes on after a comma
+            button = None
+        if button is None:
+            return found[0]
+        buttons.append(button)
+        return "" if found["lead"] == ": " else button.words[0].lower() + button.words[1:].removesuffix("…")
+
+    words = _COMMAND.sub(without_command, text).removesuffix(".")
+    return Remedy(f"{capitalized(words)}.", tuple(dict.fromkeys(buttons)))
+
+
+def _button(words: Sequence[str]) -> Button | None:
+    """Return the button that does the same as a command, or None if there is none."""
+    match words:
+        case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
+            return see(_KINDS[noun], name)
+        case ["what-if", "node-loss", name]:
+            return see("nodes", name)
+        case ["logs", name, *_]:
+            return Button(f"See the log of {name}", f"{page_of('resources', name)}/log")
+        case ["resource", "create", _, "--group", group, *_]:
+            return Button("Add a resource…", f"{page_of('groups', group)}/add")
+        case [noun, "set", name, option, *values] if noun in _KINDS and option.startswith("--"):
+            return _setting(noun, name, option.removeprefix("--").replace("-", "_"), values)
+        case [noun, verb, name, *options] if noun in _KINDS:
+            return _act(_KINDS[noun], name, verb, options)
+    return next((button for start, button in _FIXED.items() if tuple(words[: len(start)]) == start), None)
+
+
+_FIXED: Final[Mapping[tuple[str, ...], Button]] = {
+    ("cluster", "resume-failover"): Button("Resume failover…", "/cluster/resume-failover"),
+    ("cluster", "maintenance", "--off"): Button("End the maintenance…", "/cluster/end-maintenance"),
+    ("fence", "create"): Button("Add a fence device…", "/fencing/add"),
+    ("fence", "test"): Button("See the fence devices", "/fencing"),
+    ("quorum", "show"): Button("See who votes", "/quorum"),
+    ("quorum", "set"): Button("Set the quorum", "/make/quorum"),
+}
+"""The commands that are about no group, node or resource, by their first words."""
+
+
+def _act(kind: Kind, name: str, verb: str, options: Sequence[str]) -> Button | None:
+    verb = "end-maintenance" if "--off" in options else "accept-loss" if "--accept-loss" in options else verb
+    target = {"to": options[options.index("--to") + 1]} if "--to" in options[:-1] else {}
+    return act(kind, name, verb, **target) if (kind, verb) in ACTIONS else None
+
+
+def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
+    """Return the button for a setting. The dialog proposes the value, unless that is a placeholder such as NUMBER."""
+    if noun == "resource" and setting.startswith(("health_check", "possible_owner", "depends_on", "set")):
+        return change(name)
+    query = f"?{urlencode({SETTING + setting: values[0]})}" if values and not values[0].isupper() else ""
+    return Button("Change the setting…", f"/settings/{noun}/{quote(name, safe='')}/{setting}{query}")
 
 
 def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tuple[Remedy, ...]:
@@ -32,37 +133,28 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     remedies = list[Remedy]()
     limited: dict[str, list[str]] = {}
     for candidate, reason in _reasons(found.nodes):
-        node, page = candidate.node, f"/nodes/{quote(candidate.node)}"
+        node = candidate.node
+        page = (see("nodes", node),)
         match reason.code:
             case "node_down":
                 at = f": down since {since[node]}" if since.get(node) else ": it is down"
-                remedies.append(Remedy(f"Repair {node}{at}.", page, f"See {node}"))
+                remedies.append(Remedy(f"Repair {node}{at}.", page))
             case "node_paused" | "node_draining":
-                remedies.append(Remedy(f"Resume {node}, which gets no groups now.", f"{page}/resume", "Resume…", True))
+                remedies.append(Remedy(f"Resume {node}, which gets no groups now.", (act("nodes", node, "resume"),)))
             case "node_in_maintenance":
-                end = f"{page}/end-maintenance"
-                remedies.append(Remedy(f"End the maintenance of {node}.", end, "End the maintenance…", True))
+                remedies.append(Remedy(f"End the maintenance of {node}.", (act("nodes", node, "end-maintenance"),)))
             case "lacks_capacity":
-                remedies.append(Remedy(f"Make room on {node}: {reason.subject}, {reason.detail}.", page, f"See {node}"))
+                remedies.append(Remedy(f"Make room on {node}: {reason.subject}, {reason.detail}.", page))
             case "not_possible_owner":
                 limited.setdefault(reason.subject, []).append(node)
             case "anti_affinity":
-                remedies.append(
-                    Remedy(f"Move the group of class {reason.subject} away from {node}.", page, f"See {node}")
-                )
+                remedies.append(Remedy(f"Move the group of class {reason.subject} away from {node}.", page))
             case _:
                 pass
     for resource, nodes in limited.items():
         words = f"Let {resource} run on more nodes: {counted(len(nodes), 'node')} cannot run it now."
-        remedies.insert(
-            1,
-            Remedy(
-                words,
-                f"/resources/{quote(full_name(found.group, resource), safe='')}/change",
-                "Change its nodes…",
-                True,
-            ),
-        )
+        link = change(full_name(found.group, resource)).link
+        remedies.insert(1, Remedy(words, (Button("Change its nodes…", link),)))
     return tuple(remedies[:MOST_REMEDIES])
 
 

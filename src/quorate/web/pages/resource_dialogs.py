@@ -6,17 +6,20 @@ Both show the settings of the resource type. Secrets are set on the command line
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import ResourceView
+from quorate.schema.properties import PropertyView
 from quorate.schema.resource_types import TypePropertyView, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
-from quorate.web.pages.dialog import SETTING, Dialog, Field, Form
+from quorate.web.pages.dialog import SETTING, Dialog, Field, Form, changed_settings, setting_field, typed_settings
 from quorate.web.pages.settings import label, read_value, shown_value
 
 DEPENDS_ON_HINT = "such as [address] and [disk]; empty: nothing"
+OWNERS_HINT = "such as n1, n2; empty: all nodes"
+NEEDED, PLACE, FURTHER = "Main settings", "Dependencies and nodes", "Further settings"
 
 
 def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: TypeView | None, form: Form) -> Dialog:
@@ -54,16 +57,37 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
     )
 
 
-def change_resource_dialog(here: str, resource: ResourceView, chosen: TypeView | None, form: Form) -> Dialog:
-    """Return the dialog that changes a resource. `chosen` is its type, if the node that answers has this type."""
+def change_resource_dialog(
+    here: str, resource: ResourceView, chosen: TypeView | None, common: Sequence[PropertyView], form: Form
+) -> Dialog:
+    """Return the dialog that changes a resource. `chosen` is its type, if the node that answers has this type.
+
+    Of the settings that every resource has (`common`), the dialog shows those of the health check.
+    """
+    checks = [one for one in common if one.name.startswith("health_check")]
+    texts = typed_settings("resource", checks, form)
+    changed = changed_settings("resource", checks, texts)
     present = resource.properties
-    given = {key: value for key, value in _given(chosen, form, present).items() if value != present.get(key, None)}
+    given = {
+        one.name: read_value(one.kind, text)
+        for one in _known(chosen)
+        if (text := _text(one, form, present)) != _text(one, {}, present)
+    }
     needs = form.get("depends_on", resource.depends_on)
     owners = tuple(filter(None, (name.strip() for name in _owners(resource, form).split(","))))
     depends = ("--depends-on", needs) if needs != resource.depends_on else ()
     only_on = [word for name in owners for word in ("--possible-owner", name)]
+    fields = _fields(chosen, form, present)
     changes_owners = owners != resource.possible_owners
-    words = ("quorate", "resource", "set", resource.full_name, *_options(given), *depends)
+    words = (
+        "quorate",
+        "resource",
+        "set",
+        resource.full_name,
+        *(f"{key}={text}" for key, text in changed.items()),
+        *_options(given),
+        *depends,
+    )
     return Dialog(
         title="Change {}",
         name=resource.name,
@@ -75,15 +99,16 @@ def change_resource_dialog(here: str, resource: ResourceView, chosen: TypeView |
         section="groups",
         body=ResourceChange(
             properties=given,
+            common={one.name: read_value(one.kind, texts[one.name]) for one in checks if one.name in changed},
             depends_on=needs if depends else None,
             possible_owners=owners if changes_owners else None,
         ),
         fields=(
-            *_fields(chosen, form, present),
-            Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT),
-            Field(
-                "possible_owners", "Nodes that can run it", ", ".join(owners), hint="such as n1, n2; empty: all nodes"
-            ),
+            *(one for one in fields if one.section == NEEDED),
+            *(setting_field("resource", one, texts[one.name]) for one in checks),
+            Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT, section=PLACE),
+            Field("possible_owners", "Nodes that can run it", ", ".join(owners), hint=OWNERS_HINT, section=PLACE),
+            *(one for one in fields if one.section != NEEDED),
         ),
         role="administrator",
     )
@@ -100,7 +125,7 @@ def _known(chosen: TypeView | None) -> list[TypePropertyView]:
 
 
 def _text(one: TypePropertyView, form: Form, present: Mapping[str, PropertyValue]) -> str:
-    return form.get(SETTING + one.name, shown_value(present.get(one.name)))
+    return form.get(SETTING + one.name, shown_value(present.get(one.name), one.unit))
 
 
 def _given(chosen: TypeView | None, form: Form, present: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
@@ -116,9 +141,9 @@ def _fields(chosen: TypeView | None, form: Form, present: Mapping[str, PropertyV
     made = []
     for one in _known(chosen):
         choices = one.choices or (("yes", "no") if one.kind == "boolean" else ())
-        default = "needed" if one.required else f"default: {shown_value(one.default) or 'none'}"
-        unit = f"in {one.unit}; " if one.unit else ""
+        default = "needed" if one.required else f"default: {shown_value(one.default, one.unit) or 'none'}"
         values = (("", "default"), *((value, value) for value in choices)) if choices else ()
-        hint = f"{one.words}; {unit}{default}"
-        made.append(Field(SETTING + one.name, label(one.name, one.unit), _text(one, form, present), values, hint))
+        text, hint = _text(one, form, present), f"{one.words}; {default}"
+        is_long, section = one.name.startswith("command"), NEEDED if one.required else FURTHER
+        made.append(Field(SETTING + one.name, label(one.name), text, values, hint, is_long=is_long, section=section))
     return tuple(made)

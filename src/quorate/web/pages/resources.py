@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.resources.properties import PropertyValue
 from quorate.output.changes import ChangeLine, change_lines
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.output.property_value import value_text
 from quorate.output.signs import Sign, sign_of_resource
 from quorate.schema.dependencies import ImpactView
 from quorate.schema.explanations import ResourceExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import ResourceView
+from quorate.web.pages.settings import label, shown_value
+from quorate.web.pages.trouble import ShownLog, Trouble, resource_trouble
 
 
 class ResourcePage(LocalValue):
@@ -21,6 +21,7 @@ class ResourcePage(LocalValue):
     type: str
     sign: Sign
     explained: ResourceExplanation
+    trouble: Trouble | None
     settings: tuple[tuple[str, str], ...]
     impact: ImpactView
     history: tuple[ChangeLine, ...]
@@ -32,6 +33,7 @@ def resource_page(
     found: ResourceExplanation,
     impact: ImpactView,
     changes: PastChanges,
+    log: ShownLog | None,
 ) -> ResourcePage:
     """Return the content of the page of one resource."""
     return ResourcePage(
@@ -39,12 +41,14 @@ def resource_page(
         type=resource.type,
         sign=sign_of_resource(resource.state, resource.desired_state),
         explained=found,
-        settings=_settings(resource.properties, resource.secrets),
+        settings=_settings(resource),
+        trouble=resource_trouble(resource, found, log),
         impact=impact,
         history=change_lines(summary.clock, changes),
     )
 
 
-def _settings(properties: dict[str, PropertyValue], secrets: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
-    shown = [(name, value_text(value)) for name, value in sorted(properties.items())]
-    return (*shown, *((name, "secret, is set") for name in secrets))
+def _settings(resource: ResourceView) -> tuple[tuple[str, str], ...]:
+    """Return the settings that differ from their defaults."""
+    shown = [(label(one.name), shown_value(one.value) or "none") for one in resource.settings]
+    return (*shown, *((label(name), "secret, is set") for name in resource.secrets))

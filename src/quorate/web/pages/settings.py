@@ -1,23 +1,85 @@
-"""The settings of an object, and the change of one of them."""
+"""The settings of an object in words and with units, and what changes have made of them."""
 
 from __future__ import annotations
 
+import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
-from quorate.model.resources.properties import PropertyValue
-from quorate.model.shown_text import readable
+from quorate.model.amounts import amount_text
+from quorate.model.base import LocalValue
+from quorate.model.common_properties import CLASSES, find_common
+from quorate.model.history import ObjectChange
+from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
+from quorate.model.shown_text import capitalized, readable
 from quorate.output.property_value import value_text
+from quorate.schema.properties import PropertyView
 
 TRUE: Final = frozenset(("yes", "true", "on", "1"))
 FALSE: Final = frozenset(("no", "false", "off", "0"))
+GENERAL: Final = "General"
+HEALTH: Final = "Health checks"
+_SECTIONS: Final = {
+    HEALTH: "health_check|.*alive_poll",
+    "Restarts": "restart_|retry_|critical|embedded_",
+    "Starting and stopping": "pending_|deadlock_|stop_|already_|separate_m|.*start|.*_wait_|group_dep|.*stagger|drain_",
+    "Placement": "preferred_|priority|.*affinity|spread_|separation_|reads_|sticky|demand|locked_|minimum_|capacity",
+    "Failover and failback": ".*failback|failover_|required_proof|suspend_",
+    "Replicas": "standbys|acceptable_",
+    "Heartbeats": "profile|lease_|same_|cross_|route_",
+    "Nodes that fail": "quarantine_|expulsion_|add_evict",
+    "Backups": "backup_|checkpoint_",
+    "Drills": "drill_",
+    "History and logs": "history_|token_|log_",
+}
+"""The headings of the settings, each with a pattern for the beginning of their names. The others are `GENERAL`."""
+_LABELS: Final = {
+    "add_evict_delay_s": "pause after an eviction",
+    "anti_affinity_class_names": "runs apart from",
+    "affinity_class_names": "runs with",
+    "auto_failback_type": "failback",
+    "cluster_enforced_anti_affinity": "anti-affinity is enforced",
+    "cluster_group_wait_delay_s": "wait for preferred nodes",
+    "cold_start_setting": "when the cluster forms",
+    "deadlock_timeout_ms": "timeout of one call",
+    "health_check_start_ms": "time allowed for the start",
+    "ignore_persistent_state_on_startup": "groups stay offline at the start",
+    "is_alive_poll_interval_ms": "interval of thorough checks",
+    "looks_alive_poll_interval_ms": "interval of quick checks",
+    "pending_timeout_ms": "timeout of start and stop",
+    "retry_period_on_failure_ms": "time until the next try",
+    "separate_monitor": "own resource host",
+    "spread_class_names": "is spread with",
+}
+"""The words for settings whose names say too little."""
+
+
+class SettingRow(LocalValue):
+    """One setting of an object."""
+
+    name: str
+    label: str
+    value: str
+    default: str
+    """Empty if the setting has its default."""
+    words: str
+    is_fixed: bool
+
+
+class ValueChanges(LocalValue):
+    """What a change has made of one object."""
+
+    title: str
+    action: str
+    rows: tuple[tuple[str, str, str], ...]
+    """The words of each setting, with its value before and after the change."""
 
 
 def read_value(kind: str, text: str) -> PropertyValue:
     """Return what somebody has typed as a value. An empty text requests the default.
 
-    A text that has not the right form is returned as it is, so that the cluster says what is wrong.
+    Any other text is returned as it is, so that the cluster reads an amount such as `5 s`, or says what is wrong.
     """
     if not text.strip():
         return None
@@ -33,9 +95,22 @@ def read_value(kind: str, text: str) -> PropertyValue:
     return text
 
 
-def shown_value(value: PropertyValue) -> str:
+def shown_value(value: PropertyValue, unit: str = "") -> str:
     """Return a value as people type it."""
+    if unit and isinstance(value, int | float):
+        return amount_text(value, unit)
     return "" if value in (None, "", []) else value_text(value)
+
+
+def definition_of(kind: str, name: str) -> PropertyDefinition | None:
+    """Return a setting that all objects of a kind have, or None if they have none with this name."""
+    return find_common(CLASSES[kind].settable, name) if kind in CLASSES else None
+
+
+def in_words(kind: str, name: str, value: PropertyValue) -> str:
+    """Return the value of a setting as people type it, such as `1 h` or `never`."""
+    definition = definition_of(kind, name)
+    return shown_value(value if definition is None else with_unit(definition, value))
 
 
 def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
@@ -44,6 +119,53 @@ def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
     return shlex.join(("quorate", kind, "set", *about, *(f"{key}={text}" for key, text in texts.items())))
 
 
-def label(name: str, unit: str) -> str:
-    """Return the name of a setting in words. The unit stands beside the field, so it is left out here."""
-    return readable(name.removesuffix(f"_{unit}") if unit else name)
+def label(name: str) -> str:
+    """Return the name of a setting in words. The value has the unit, so it is left out here."""
+    return capitalized(_LABELS.get(name) or readable(re.sub(r"_(ms|s|min|h|days|kib|mib|bytes)$", "", name)))
+
+
+def section_of(name: str) -> str:
+    """Return the heading under which a setting stands."""
+    return next((title for title, pattern in _SECTIONS.items() if re.match(pattern, name)), GENERAL)
+
+
+def by_section(settings: Iterable[PropertyView]) -> list[PropertyView]:
+    """Return settings in the order of their headings."""
+    order = (GENERAL, *_SECTIONS)
+    return sorted(settings, key=lambda one: order.index(section_of(one.name)))
+
+
+def setting_row(kind: str, one: PropertyView) -> SettingRow:
+    """Return one setting of an object of this kind."""
+    value, default = (in_words(kind, one.name, value) or "none" for value in (one.effective, one.default))
+    return SettingRow(
+        one.name, label(one.name), value, default if one.source == "set" else "", one.words, one.read_only
+    )
+
+
+def setting_sections(kind: str, settings: Iterable[PropertyView]) -> dict[str, list[SettingRow]]:
+    """Return the settings that people can change under their headings, the changed ones first."""
+    sections: dict[str, list[SettingRow]] = {"Changed from the default": []}
+    for one in by_section(one for one in settings if not one.read_only):
+        title = "Changed from the default" if one.source == "set" else section_of(one.name)
+        sections.setdefault(title, []).append(setting_row(kind, one))
+    return {title: rows for title, rows in sections.items() if rows}
+
+
+def value_changes(objects: Iterable[ObjectChange]) -> tuple[ValueChanges, ...]:
+    """Return the former and new values of a past change in words."""
+
+    def text(one: ObjectChange, name: str, value: PropertyValue) -> str:
+        return in_words(one.kind, name, value) or "none"
+
+    return tuple(
+        ValueChanges(
+            f"{capitalized(readable(one.kind))} {one.name}",
+            one.action,
+            tuple(
+                (label(it.field.rpartition(".")[2]), text(one, it.field, it.before), text(one, it.field, it.after))
+                for it in one.fields
+            ),
+        )
+        for one in objects
+    )

@@ -1,0 +1,38 @@
+"""Ask the nodes for the log of a resource."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Final
+from urllib.parse import quote
+
+from quorate.output.cluster_summary import ClusterSummary
+from quorate.schema.objects import ResourceView
+from quorate.schema.support import ResourceLog
+from quorate.web.pages.trouble import ShownLog, shown_log
+from quorate.web.service import NotDone, Service
+
+LAST_LINES: Final = 5
+LAST_LIMIT_S: Final = 1.0
+"""A page about something else waits no longer for a log, because a node can be slow."""
+MOST_LINES: Final = 200
+
+
+async def read_log(service: Service, session: str, resource: ResourceView, lines: int = MOST_LINES) -> ResourceLog:
+    """Return the newest lines of a resource. Raises NotDone."""
+    path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
+    return await service.read(session, path, ResourceLog, limit=str(lines))
+
+
+async def last_lines(
+    service: Service, session: str, summary: ClusterSummary, resource: ResourceView | None
+) -> ShownLog | None:
+    """Return the last lines of a resource that has failed. Return None without one, and for a viewer."""
+    if resource is None or summary.me.role == "viewer":
+        return None
+    found = None
+    with contextlib.suppress(TimeoutError, NotDone):
+        async with asyncio.timeout(LAST_LIMIT_S):
+            found = await read_log(service, session, resource, LAST_LINES)
+    return shown_log(summary.clock, resource, found)

@@ -1,0 +1,126 @@
+"""The box at the top of a page whose object has a problem: what is wrong and why, the log, and what would help."""
+
+from __future__ import annotations
+
+import datetime as dt
+from collections.abc import Iterable
+
+from quorate.model.base import LocalValue
+from quorate.model.shown_text import listed
+from quorate.output.cluster_summary import ClusterSummary, fatal_losses, is_served, is_under_way, stranded
+from quorate.output.signs import sign_of_node, sign_of_resource
+from quorate.output.times import Clock
+from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
+from quorate.schema.objects import GroupView, NodeView, ResourceView
+from quorate.schema.support import ResourceLog
+from quorate.web.pages.remedies import Button, Remedy, act, change, page_of, placement_remedies, remedy_of, see
+
+
+class ShownLog(LocalValue):
+    """The newest lines of a resource."""
+
+    resource: str
+    link: str
+    """The page with more lines."""
+    lines: tuple[tuple[str, str, str], ...]
+    """The time, the node and the text of each line."""
+    note: str
+    """Why lines are missing; empty if none are."""
+
+
+class Trouble(LocalValue):
+    """Everything in the box. It is red if the sign is `fail`."""
+
+    sign: str
+    headline: str
+    causes: tuple[str, ...]
+    remedies: tuple[Remedy, ...]
+    log: ShownLog | None = None
+
+
+def shown_log(clock: Clock, resource: ResourceView, found: ResourceLog | None) -> ShownLog:
+    """Return a log for people. `found` is None if it has not arrived in time."""
+    link = f"{page_of('resources', resource.full_name)}/log"
+    if found is None:
+        return ShownLog(resource.name, link, (), "The nodes have not sent the log in time.")
+    times = (dt.datetime.fromtimestamp(line.at_us / 1e6, dt.UTC).isoformat() for line in found.lines)
+    lines = tuple((clock.when(at), line.node, line.text) for at, line in zip(times, found.lines, strict=True))
+    note = f"No answer from {listed(found.silent)}." if found.silent else "" if lines else "It has written nothing."
+    return ShownLog(resource.name, link, lines, note)
+
+
+def culprit(resources: Iterable[ResourceView]) -> ResourceView | None:
+    """Return the resource whose log says most about a problem: one that has failed by itself, and is not back yet."""
+    failed = (one for one in resources if one.last_failure and one.state != "online")
+    stuck = (one for one in resources if one.state == "unable_to_stop")
+    return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
+
+
+def group_trouble(
+    summary: ClusterSummary, group: GroupView, found: GroupExplanation, log: ShownLog | None
+) -> Trouble | None:
+    """Return the box of a group that does not run as it should, or that the next loss of a node would stop."""
+    since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
+    remedies, failed = tuple(map(remedy_of, found.what_would_help)), culprit(group.resources)
+    if failed is not None or not (is_served(group) or is_under_way(group)):
+        if failed is not None:
+            remedies = _with(remedies, "Its settings may be wrong.", change(failed.full_name))
+        elif group.state == "on_hold":
+            remedies = placement_remedies(found, since) or remedies
+        if not any(one.buttons for one in remedies):
+            remedies += (_last_resort(summary, group),)
+        causes = (*found.why_not_running, *found.waits_for, *found.due_now)
+        return Trouble("risk" if is_served(group) else "fail", found.headline, causes, remedies, log)
+    if summary.is_old or group.desired_state == "offline":
+        return None
+    if nodes := stranded(summary.forecast).get(group.name):
+        headline = f"If {listed(nodes, 'or')} is lost, no other node can take {group.name}."
+        return Trouble("risk", headline, (), (*remedies, *placement_remedies(found, since)))
+    if fatal := fatal_losses(summary.forecast):
+        headline = f"If {listed(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
+        votes = Remedy("Get another voter.", (Button("See who votes", "/quorum"),))
+        return Trouble("risk", headline, (), (*remedies, *placement_remedies(found, since), votes))
+    return None
+
+
+def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
+    """Return what people can try if the explanation knows nothing that the console can do."""
+    is_up = any(node.name == group.owner and node.state == "up" for node in summary.status.nodes)
+    if group.owner and (not is_up or group.state == "suspended"):
+        return Remedy(f"Find out what is wrong with {group.owner}.", (see("nodes", group.owner),))
+    return Remedy("Try another node.", (act("groups", group.name, "move"),))
+
+
+def _with(remedies: tuple[Remedy, ...], words: str, button: Button) -> tuple[Remedy, ...]:
+    """Return the remedies and a further one, unless one of them has its button already."""
+    is_known = any(known.words == button.words for one in remedies for known in one.buttons)
+    return remedies if is_known else (*remedies, Remedy(words, (button,)))
+
+
+def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: ShownLog | None) -> Trouble | None:
+    """Return the box of a resource that has failed, or for which something would help."""
+    sign, _ = sign_of_resource(resource.state, resource.desired_state)
+    if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
+        return None
+    remedies = tuple(map(remedy_of, found.what_would_help))
+    if culprit((resource,)) is not None:
+        remedies = _with(remedies, "Its settings may be wrong.", change(resource.full_name))
+    if not any(one.buttons for one in remedies):
+        remedies += (Remedy("The page of its group says more.", (see("groups", resource.group),)),)
+    return Trouble("risk" if sign == "on" else sign, found.headline, (*found.why_so, *found.waits_for), remedies, log)
+
+
+def node_trouble(node: NodeView, found: NodeExplanation) -> Trouble | None:
+    """Return the box of a node that is not simply up."""
+    sign, _ = sign_of_node(node)
+    if sign == "on" and not found.what_would_help:
+        return None
+    remedies = tuple(map(remedy_of, found.what_would_help))
+    if node.state == "down":
+        if node.groups:
+            words = "If the machine is certainly off, its groups need not wait."
+            remedies = _with(remedies, words, act("nodes", node.name, "confirm-off"))
+        remedies += (Remedy("If it will never come back, remove it.", (act("nodes", node.name, "evict"),)),)
+    elif node.suspected or node.state == "suspended":
+        remedies += (Remedy("Check its networks.", (Button("See the heartbeats", "/networks"),)),)
+    return Trouble("risk" if sign == "on" else sign, found.headline, (*found.why_so, *found.leaving), remedies)

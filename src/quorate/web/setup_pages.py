@@ -1,0 +1,71 @@
+"""The pages under Settings: the settings of an object, users, and fence devices."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TypeVar
+from urllib.parse import quote
+
+from starlette.requests import Request
+from starlette.responses import Response
+
+from quorate.model.base import Value
+from quorate.schema.fencing import FenceDeviceList
+from quorate.schema.tokens import TokenList
+from quorate.schema.users import SessionList, UserList
+from quorate.web.changing import Changing
+from quorate.web.pages.settings import setting_row, setting_sections
+from quorate.web.screen import Screen
+from quorate.web.service import NotDone, Service
+
+V = TypeVar("V", bound=Value)
+
+
+class SetupPages:
+    """Shows how the cluster is set up."""
+
+    def __init__(self, service: Service, screen: Screen, changing: Changing) -> None:
+        self._service, self._screen, self._changing = service, screen, changing
+
+    async def settings(self, request: Request, session: str) -> Response:
+        """Show the settings of an object. The page of the cluster also has backups and join tokens."""
+        summary, (kind, name, found) = await asyncio.gather(
+            self._screen.summary(session), self._changing.properties(request, session)
+        )
+        return self._screen.show(
+            "settings.html",
+            session,
+            summary,
+            {"cluster": "settings", "resource": "groups"}.get(kind, f"{kind}s"),
+            sections=setting_sections(kind, found),
+            fixed=[setting_row(kind, one) for one in found if one.read_only and one.value not in (None, "", [])],
+            kind=kind,
+            name=name,
+            here=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
+            tokens=await self._if_allowed(session, "/v1/tokens", TokenList) if kind == "cluster" else None,
+        )
+
+    async def users(self, request: Request, session: str) -> Response:
+        """Show who has access, and who is signed in."""
+        del request
+        summary, users, sessions = await asyncio.gather(
+            self._screen.summary(session),
+            self._if_allowed(session, "/v1/users", UserList),
+            self._if_allowed(session, "/v1/sessions", SessionList),
+        )
+        return self._screen.show("users.html", session, summary, "settings", users=users, sessions=sessions)
+
+    async def fencing(self, request: Request, session: str) -> Response:
+        """Show the fence devices."""
+        del request
+        summary, found = await asyncio.gather(
+            self._screen.summary(session), self._service.read(session, "/v1/fence", FenceDeviceList)
+        )
+        return self._screen.show("fencing.html", session, summary, "settings", content=found)
+
+    async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
+        """Return a view, or None if the person may not see it, or if the node cannot read it now."""
+        try:
+            return await self._service.read(session, path, kind)
+        except NotDone:
+            return None
