@@ -44,7 +44,8 @@ LIMIT_MS = 90_000
 CLOSE_LIMIT_S = 15.0
 PASSWORD = "correct horse battery"
 PAGES = (
-    "/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/networks", "/quorum", "/incidents",
+    "/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/networks", "/quorum",
+    "/incidents",
     "/incidents/7", "/changes", "/settings", "/find?q=we", "/more", "/make/service",
     "/make/service?step=2&template=program",
     "/make/node", "/make/quorum", "/groups/web/move", "/groups/web/add?type=ip_address", "/several/stop?group=web",

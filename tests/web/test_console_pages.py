@@ -315,7 +315,7 @@ async def test_group_without_failover_target_shows_what_would_help(browser: Brow
     await run(browser.world, lambda view, context: pause_node(view, "node2", context))
     page = (await browser.http.get("/groups/web")).text
     assert "If node1 is lost, no other node can take web." in page
-    assert 'href="/nodes/node2/resume" data-dialog>Resume…</a>' in page
+    assert 'href="/nodes/node2/resume" data-dialog>Resume node2…</a>' in page
     assert re.search(r'href="/resources/web%2Fsite/change" data-dialog>Change its nodes…</a>', page)
 
 
@@ -378,7 +378,7 @@ async def test_page_of_networks_shows_each_path_and_explains_the_worst_one(brows
     assert all(words in page for words in ("0.25", "10 %", "not heard", "no heartbeat arrives"))
     assert "No effect yet, because a works in both directions." in page
     chosen = (await browser.http.get("/networks", params={"from": "node2", "to": "node1", "over": "a"})).text
-    assert "0 of the last 50 heartbeats did not arrive" in chosen
+    assert "every heartbeat has arrived" in chosen
     assert "All is well." in chosen
 
 
