@@ -408,7 +408,7 @@ async def test_past_change_is_taken_back(browser: Browser) -> None:
     await browser.sign_in("ann")
     await make_group(browser.world, "second")
     changes = (await browser.http.get("/changes")).text
-    link = re.search(r'href="(/changes/\d+)">\S+ created second', changes)
+    link = re.search(r'href="(/changes/\d+)">\S+ created group second', changes)
     assert link is not None, changes
     form = await browser.form(f"{link[1]}/revert")
     done = await browser.http.post(f"{link[1]}/revert", data={**form, "do": "it"}, headers=OWN)

@@ -99,6 +99,11 @@ def test_every_command_that_an_explanation_advises_becomes_a_button() -> None:
             "Or kill it.",
             ["/settings/resource/web%2Fsite/stop_failure_action?set%3Astop_failure_action=end"],
         ),
+        (
+            "if n1 is off: quorate node confirm-off n1",
+            "If n1 is off, confirm that n1 is off.",
+            ["/nodes/n1/confirm-off"],
+        ),
         ("go on: quorate cluster resume-failover", "Go on.", ["/cluster/resume-failover"]),
         ("on that node, see: quorate status", "On that node, see: quorate status.", []),
     ],

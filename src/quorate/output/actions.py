@@ -355,4 +355,4 @@ def _summary(preview: Preview, rows: list[Consequence], offline: list[Consequenc
         found.append(f"{counted(moves, 'group')} {'is' if moves == 1 else 'are'} affected")
     if waiting:
         found.append(f"{counted(len(waiting), 'group')} cannot move")
-    return f"{'; '.join(found)}." if found else "No group is affected."
+    return f"{'; '.join(found)}." if found else "No group moves, starts or stops."

@@ -186,7 +186,7 @@ def _may(summary: ClusterSummary, dialog: Dialog) -> bool:
 
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
     """Return the name of the field that a problem is about, or an empty text if the dialog has no such field."""
-    places = reversed(problem.where.split("."))  # such as `changes.0.possible_owners.1`
+    places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
     return next((name for place in places for name in (SETTING + place, place) if name in names), "")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from typing import Literal
 
 import click
 
@@ -166,9 +167,30 @@ def create(
     help="Set a parameter of the fence agent. `NAME=` removes the parameter. For passwords, use --secret-file.",
 )
 @secret_file_option
+@click.option("--agent", metavar="PROGRAM", help="Use another fence agent.")
+@click.option(
+    "--node",
+    "plugs",
+    multiple=True,
+    metavar="NODE=PLUG",
+    help="Replace the nodes that the device can switch off. Repeat the option for each node.",
+)
+@click.option(
+    "--action",
+    type=click.Choice(["off", "reboot"]),
+    help="What the device does with a silent node: switch it off (off), or restart it (reboot).",
+)
 @changes
-def set_parameters(session: Session, name: str, parameters: tuple[str, ...], secrets: tuple[str, ...]) -> None:
-    r"""Change parameters of a fence device.
+def set_parameters(
+    session: Session,
+    name: str,
+    parameters: tuple[str, ...],
+    secrets: tuple[str, ...],
+    agent: str | None,
+    plugs: tuple[str, ...],
+    action: Literal["off", "reboot"] | None,
+) -> None:
+    r"""Change a fence device.
 
     Test the changed device with `quorate fence test`.
 
@@ -181,6 +203,9 @@ def set_parameters(session: Session, name: str, parameters: tuple[str, ...], sec
     request = FenceChange(
         parameters={entry: value or None for entry, value in _parameters(parameters).items()},
         secrets=dict(secrets_in(secrets)),
+        agent=agent,
+        plugs=parse_pairs("--node", plugs) or None,
+        action=action,
     )
     session.finish(session.change("PATCH", "fence", name, body=request), "changed; try it: quorate fence test " + name)
 

@@ -54,10 +54,12 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
     """Return the dialog that changes a fence device, or that creates one if `present` is None."""
     name = present.name if present else form.get("name", "").strip()
     agent = form.get("agent", present.agent if present else "").strip()
-    action = "reboot" if form.get("action", present.action if present else "") == "reboot" else "off"
+    action = form.get("action", present.action if present else "")
     typed = {node: form.get(PLUG + node, present.plugs.get(node, "") if present else "").strip() for node in nodes}
     text = form.get("parameters", shlex.join(_pairs(present.parameters if present else {})))
     parameters, problems = _parameters(text)
+    needed = {"name": name, "agent": agent, PLUG + next(iter(typed)): any(typed.values())}
+    problems += tuple(error("answer_missing", where=field) for field, value in needed.items() if not value)
     secrets = {"password": form["password"]} if form.get("password") else {}
     wanted = NewFenceDevice(
         name=name,

@@ -307,7 +307,7 @@ def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
                 "force",
                 "If somebody has changed the same settings later",
                 form.get("force", ""),
-                (("", "keep the later changes, and do nothing"), ("yes", "undo the later changes, too")),
+                (("", "do nothing"), ("yes", "undo those changes, too")),
             ),
         ),
         undoes=value_changes(past.objects),

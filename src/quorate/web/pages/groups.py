@@ -181,7 +181,7 @@ class GroupPage(LocalValue):
     is_running: bool
     trouble: Trouble | None
     headline: str
-    """Empty if the box has the headline."""
+    """Empty if the box has the headline, or if it may not be true any more."""
     why: tuple[str, ...]
     resources: tuple[ResourceRow, ...]
     lanes: tuple[int, ...]
@@ -219,7 +219,7 @@ def group_page(
         is_wanted=group.desired_state == "online",
         is_running=group.state == "online",
         trouble=trouble,
-        headline="" if is_told else found.headline,
+        headline="" if is_told or summary.is_old else found.headline,
         why=found.why_here if is_told else (*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
         resources=tuple(_resource_row(summary, resources[name]) for name in ordered if name in resources),
         lanes=lanes,

@@ -7,7 +7,7 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.problems import Problem
+from quorate.model.problems import Problem, Severity
 from quorate.model.shown_text import capitalized, counted, listed
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
 from quorate.output.cluster_summary import (
@@ -121,14 +121,19 @@ def overview(
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
     risky = stranded(summary.forecast).keys()
+    explained = {f"group.{group.name}" for group in in_trouble(summary)}
     return Overview(
         (_served_question(summary, offline), _risk_question(summary), _change_question(summary, last)),
         is_large,
         tuple(_column(summary, node, placed.get(node.name, []), risky, last, is_large) for node in status.nodes),
         tuple(_loss_rows(summary)),
-        tuple(problem for problem in status.problems if problem.code not in SHOWN_ELSEWHERE),
+        tuple(problem for problem in status.problems if not _is_shown_elsewhere(problem, explained)),
         tuple(latest_lines(summary.clock, changes, summary.incidents)),
     )
+
+
+def _is_shown_elsewhere(problem: Problem, explained: AbstractSet[str]) -> bool:
+    return problem.code in SHOWN_ELSEWHERE or (problem.where in explained and problem.severity is Severity.ERROR)
 
 
 def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> Question:
@@ -152,7 +157,7 @@ def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]
         return Question(question, Answer("on", "Yes, all of it."), text, then="It was.")
     found = served(status)
     words = Answer(found.sign, f"{found.words}.", found.link, found.name)
-    return Question(question, words, text, found.link, "See the group" if found.name else "See them")
+    return Question(question, words, text, found.link, f"See {found.name}" if found.name else "See what is not")
 
 
 def _risk_question(summary: ClusterSummary) -> Question:

@@ -21,6 +21,8 @@ from quorate.web.pages.dialog import SETTING
 
 MOST_REMEDIES: Final = 3
 _COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
+_CONDITION: Final = re.compile(r"(^|[.;] )(if|when|to) [^,.;]*$", re.IGNORECASE)
+"""Matches the beginning of a sentence that is not complete without its command."""
 _KINDS: Final[Mapping[str, Kind]] = {"group": "groups", "node": "nodes", "resource": "resources"}
 
 
@@ -76,7 +78,10 @@ def remedy_of(text: str) -> Remedy:
         if button is None:
             return found[0]
         buttons.append(button)
-        return "" if found["lead"] == ": " else button.words[0].lower() + button.words[1:].removesuffix("…")
+        does = button.words[0].lower() + button.words[1:].removesuffix("…")
+        if found["lead"] != ": ":
+            return does
+        return f", {does}" if _CONDITION.search(text, 0, found.start()) else ""
 
     words = _COMMAND.sub(without_command, text).removesuffix(".")
     return Remedy(f"{capitalized(words)}.", tuple(dict.fromkeys(buttons)))

@@ -36,10 +36,11 @@ def resource_page(
     log: ShownLog | None,
 ) -> ResourcePage:
     """Return the content of the page of one resource."""
+    sign = sign_of_resource(resource.state, resource.desired_state)
     return ResourcePage(
         resource=resource,
         type=resource.type,
-        sign=sign_of_resource(resource.state, resource.desired_state),
+        sign=("old", f"was {sign[1]}") if summary.is_old and resource.state != "suspended" else sign,
         explained=found,
         settings=_settings(resource),
         trouble=resource_trouble(resource, found, log),

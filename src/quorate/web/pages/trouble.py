@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import capitalized, listed
 from quorate.output.cluster_summary import ClusterSummary, fatal_losses, is_served, is_under_way, stranded
 from quorate.output.signs import sign_of_node, sign_of_resource
 from quorate.output.times import Clock
@@ -64,22 +64,25 @@ def group_trouble(
     remedies, failed = tuple(map(remedy_of, found.what_would_help)), culprit(group.resources)
     if failed is not None or not (is_served(group) or is_under_way(group)):
         if failed is not None:
-            remedies = _with(remedies, "Its settings may be wrong.", change(failed.full_name))
+            remedies = _with_settings(remedies, failed)
         elif group.state == "on_hold":
             remedies = placement_remedies(found, since) or remedies
         if not any(one.buttons for one in remedies):
             remedies += (_last_resort(summary, group),)
-        causes = (*found.why_not_running, *found.waits_for, *found.due_now)
+        names = {group.name, *(one.name for one in group.resources)}
+        causes = _sentences((*found.why_not_running, *found.waits_for, *found.due_now), names)
         return Trouble("risk" if is_served(group) else "fail", found.headline, causes, remedies, log)
     if summary.is_old or group.desired_state == "offline":
         return None
     if nodes := stranded(summary.forecast).get(group.name):
         headline = f"If {listed(nodes, 'or')} is lost, no other node can take {group.name}."
-        return Trouble("risk", headline, (), (*remedies, *placement_remedies(found, since)))
+        return Trouble("risk", headline, (), placement_remedies(found, since) or remedies)
     if fatal := fatal_losses(summary.forecast):
         headline = f"If {listed(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
-        votes = Remedy("Get another voter.", (Button("See who votes", "/quorum"),))
-        return Trouble("risk", headline, (), (*remedies, *placement_remedies(found, since), votes))
+        store = summary.status.store
+        down = [node.name for node in summary.status.nodes if node.voter and node.name not in store.voters_up]
+        repairs = (Remedy(f"Repair {node}.", (see("nodes", node),)) for node in down)
+        return Trouble("risk", headline, (), (*repairs, Remedy("Add a voter.", (Button("See who votes", "/quorum"),))))
     return None
 
 
@@ -91,10 +94,17 @@ def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
     return Remedy("Try another node.", (act("groups", group.name, "move"),))
 
 
-def _with(remedies: tuple[Remedy, ...], words: str, button: Button) -> tuple[Remedy, ...]:
-    """Return the remedies and a further one, unless one of them has its button already."""
-    is_known = any(known.words == button.words for one in remedies for known in one.buttons)
-    return remedies if is_known else (*remedies, Remedy(words, (button,)))
+def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[Remedy, ...]:
+    """Return the remedies with a button for the settings of the resource that has failed, before all others."""
+    button, (first, *others) = change(failed.full_name), remedies or (Remedy(f"Check the settings of {failed.name}."),)
+    if any(known.words == button.words for one in remedies for known in one.buttons):
+        return remedies
+    return (Remedy(first.words, (button, *first.buttons)), *others)
+
+
+def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
+    """Return texts as sentences. One of these names at the beginning keeps its small letter."""
+    return tuple(f"{(text if text.split()[0] in names else capitalized(text)).removesuffix('.')}." for text in texts)
 
 
 def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: ShownLog | None) -> Trouble | None:
@@ -104,10 +114,11 @@ def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: Sh
         return None
     remedies = tuple(map(remedy_of, found.what_would_help))
     if culprit((resource,)) is not None:
-        remedies = _with(remedies, "Its settings may be wrong.", change(resource.full_name))
+        remedies = _with_settings(remedies, resource)
     if not any(one.buttons for one in remedies):
         remedies += (Remedy("The page of its group says more.", (see("groups", resource.group),)),)
-    return Trouble("risk" if sign == "on" else sign, found.headline, (*found.why_so, *found.waits_for), remedies, log)
+    causes = _sentences((*found.why_so, *found.waits_for), {resource.name, resource.group})
+    return Trouble("risk" if sign == "on" else sign, found.headline, causes, remedies, log)
 
 
 def node_trouble(node: NodeView, found: NodeExplanation) -> Trouble | None:
@@ -119,8 +130,9 @@ def node_trouble(node: NodeView, found: NodeExplanation) -> Trouble | None:
     if node.state == "down":
         if node.groups:
             words = "If the machine is certainly off, its groups need not wait."
-            remedies = _with(remedies, words, act("nodes", node.name, "confirm-off"))
+            remedies += (Remedy(words, (act("nodes", node.name, "confirm-off"),)),)
         remedies += (Remedy("If it will never come back, remove it.", (act("nodes", node.name, "evict"),)),)
     elif node.suspected or node.state == "suspended":
         remedies += (Remedy("Check its networks.", (Button("See the heartbeats", "/networks"),)),)
-    return Trouble("risk" if sign == "on" else sign, found.headline, (*found.why_so, *found.leaving), remedies)
+    causes = _sentences((*found.why_so, *found.leaving), {node.name, *node.groups})
+    return Trouble("risk" if sign == "on" else sign, found.headline, causes, remedies)

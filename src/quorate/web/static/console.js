@@ -71,7 +71,8 @@ function holdBack(list, before) {
 }
 
 function rowName(row) {
-  return row.querySelector("a")?.getAttribute("href") ?? row.textContent;
+  const list = `${row.tagName} ${row.parentElement.className}`; // other lists of the page can have the same link
+  return `${list} ${row.querySelector("a")?.getAttribute("href") ?? row.textContent}`;
 }
 
 /** Ask the node, but give up after some time. A node that has lost its power does not even close its connections. */
