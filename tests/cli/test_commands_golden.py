@@ -96,6 +96,7 @@ def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -
         ("cluster set --set history_keep_days=321", "status", "321"),
         ("alert set ops severity=error", "alert list", "error"),
         ("group-set set sites delay=19s", "group-set list", "19"),
+        ("fence set pdu --action reboot --node node3=socket9", "fence show pdu", "socket9"),
         ("fence set pdu ip=192.0.2.9", "fence list", "192.0.2.9"),
     ):
         line.run(*words.split())

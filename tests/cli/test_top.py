@@ -100,7 +100,7 @@ async def test_screen_answers_the_three_questions_and_shows_nodes_groups_and_cha
     line: CommandLine, columns: int, lines: int
 ) -> None:
     async with person(line, columns, lines) as ann:
-        await ann.sees("■ db is not served", "● Nothing at risk", "● No failures yet", "root brought web online")
+        await ann.sees("■ db is not served", "● Nothing at risk", "● No failures yet", "root started web")
         rows = [row.split() for row in ann.lines]
         assert ["▸", "node1", "●", "up", "coordinator", "yes", "1"] in rows
         assert ["web", "●", "online", "node1", "node3"] in rows
@@ -137,7 +137,7 @@ async def test_node_is_paused_with_the_mouse(line: CommandLine) -> None:
         await ann.click("node2", RIGHT_BUTTON)
         await ann.sees("Pause node2…")
         await ann.click("Pause node2…")
-        await ann.sees("No group is affected.")
+        await ann.sees("No group moves, starts or stops.")
         await ann.click("[ Pause node2 ]")
         await ann.sees("‖ paused")
 

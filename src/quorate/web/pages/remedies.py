@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.names import full_name
-from quorate.model.shown_text import capitalized, counted
+from quorate.model.shown_text import capitalized
 from quorate.output.actions import ACTIONS, Kind
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
@@ -136,7 +136,7 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     `since` contains the time from which each node has its present state.
     """
     remedies = list[Remedy]()
-    limited: dict[str, list[str]] = {}
+    limited = list[str]()
     for candidate, reason in _reasons(found.nodes):
         node = candidate.node
         page = (see("nodes", node),)
@@ -151,15 +151,14 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
             case "lacks_capacity":
                 remedies.append(Remedy(f"Make room on {node}: {reason.subject}, {reason.detail}.", page))
             case "not_possible_owner":
-                limited.setdefault(reason.subject, []).append(node)
+                limited.append(reason.subject)
             case "anti_affinity":
                 remedies.append(Remedy(f"Move the group of class {reason.subject} away from {node}.", page))
             case _:
                 pass
-    for resource, nodes in limited.items():
-        words = f"Let {resource} run on more nodes: {counted(len(nodes), 'node')} cannot run it now."
+    for resource in dict.fromkeys(limited):
         link = change(full_name(found.group, resource)).link
-        remedies.insert(1, Remedy(words, (Button("Change its nodes…", link),)))
+        remedies.insert(1, Remedy(f"Let {resource} run on more nodes.", (Button("Change its nodes…", link),)))
     return tuple(remedies[:MOST_REMEDIES])
 
 

@@ -23,7 +23,7 @@ HEALTH: Final = "Health checks"
 _SECTIONS: Final = {
     HEALTH: "health_check|.*alive_poll",
     "Restarts": "restart_|retry_|critical|embedded_",
-    "Starting and stopping": "pending_|deadlock_|stop_|already_|separate_m|.*start(?!$)|.*_wait_|group_dep|.*stagger|drain_",
+    "Start and stop": "pending_|deadlock_|stop_|already_|separate_m|.*start(?!$)|.*_wait_|group_dep|.*stagger|drain_",
     "Placement": "preferred_|priority|.*affinity|spread_|separation_|reads_|sticky|demand|locked_|minimum_|capacity",
     "Failover and failback": ".*failback|failover_|required_proof|suspend_",
     "Replicas": "standbys|acceptable_",
