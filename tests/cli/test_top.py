@@ -100,12 +100,19 @@ async def test_screen_answers_the_three_questions_and_shows_nodes_groups_and_cha
     line: CommandLine, columns: int, lines: int
 ) -> None:
     async with person(line, columns, lines) as ann:
-        await ann.sees("■ db is not served", "● Nothing at risk", "● No failures yet", "root started web")
+        await ann.sees("■ db is not served", "○ Nothing else at risk", "● No failures yet", "root started web")
         rows = [row.split() for row in ann.lines]
         assert ["▸", "node1", "●", "up", "coordinator", "yes", "1"] in rows
         assert ["web", "●", "online", "node1", "node3"] in rows
         await ann.select("db")
         await ann.sees(r"db: failed on node2. \x1b]0;owned\x07[bold]full.")
+
+
+async def test_suspended_group_has_its_cause_in_its_row(line: CommandLine) -> None:
+    line.world.view.suspended_nodes = line.world.view.lapsed_nodes = frozenset({1})
+    line.world.view.suspended_groups = frozenset({line.world.group_id("web")})
+    async with person(line) as ann:
+        await ann.sees("◆ suspended", "node1 has no lease")
 
 
 async def test_change_of_the_cluster_shows_without_a_key_and_the_selection_stays(line: CommandLine) -> None:

@@ -132,7 +132,7 @@ async def window(address: tuple[NodeInMemory, str], chromium: Browser) -> AsyncI
     page, messages = await context.new_page(), list[str]()
     page.set_default_timeout(LIMIT_MS)
     expect.set_options(timeout=LIMIT_MS)
-    page.on("console", lambda message: messages.append(message.text))
+    page.on("console", lambda message: messages.append(f"{message.text} {message.location['url']}"))
     page.on("pageerror", lambda problem: messages.append(str(problem)))
     # One test signs in as a person does. The others need no time for this page.
     person: dict[str, str | float | bool] = {"name": "ann", "password": PASSWORD}

@@ -171,7 +171,8 @@ class Top(App[None]):
 
     def _answers(self, summary: ClusterSummary) -> Content:
         """Return the three answers: is everything served, what is at risk, what changed last."""
-        risk = at_risk(summary.forecast) or Answer("on", "Nothing at risk")
+        calm = Answer("off", "Nothing else at risk") if summary.missing else Answer("on", "Nothing at risk")
+        risk = at_risk(summary.forecast) or calm
         if self._feed.forecast is None:
             risk = Answer("half", "Looking for risks…")
         last = newest(summary.incidents, summary.clock) or Answer("on", "No failures yet")

@@ -126,7 +126,7 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
     changed_at = max((resource.changed_at for resource in group.resources), default="")
     sign = sign_of_group(group.state, group.desired_state, at_risk=bool(fatal), is_old=summary.is_old)
     if not is_served(group):
-        more = printable_text(_problem(group))
+        more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_problem(group))
         note = Cell(more, "$warning")
     elif group.desired_state == "offline":
         note, more = Cell(""), ""
