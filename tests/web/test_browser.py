@@ -263,6 +263,17 @@ async def test_dialog_shows_new_consequences_when_something_else_is_chosen(windo
     await expect(page.locator(".state")).to_contain_text("on node2")
 
 
+async def test_fence_device_is_added_from_the_menu(window: Window) -> None:
+    page, dialog = window.page, window.page.get_by_role("dialog")
+    for words in ("Settings", "Fence devices", "Add a fence device…"):
+        await page.get_by_role("link", name=words).click()
+    for name, text in (("name", "pdu"), ("agent", "fence_twin"), ("plug:node2", "7")):
+        await dialog.locator(f"[name='{name}']").fill(text)
+    await dialog.get_by_role("button", name="Add a fence device").click()
+    await expect(page.get_by_role("row", name="pdu")).to_contain_text("node2")
+    assert not window.messages
+
+
 async def test_search_field_runs_a_command_and_the_answers_of_the_assistant_stay(window: Window) -> None:
     page, group = window.page, window.world.group_id("web")
     await page.keyboard.press("/")

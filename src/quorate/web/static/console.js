@@ -186,6 +186,11 @@ let asking = 0, isChanging = false;
 let before = ""; // the result of the last change, which stays if the next one is refused
 let isLeaving = false; // the object of this page is being deleted, so the page must not ask for it again
 
+/** Return where a form is sent. A field with the name "action" hides the property of that name. */
+function addressOf(form) {
+  return new URL(form.getAttribute("action"), location.href).href;
+}
+
 /** Open the dialog of an act in this page, or show what has become of the act. */
 async function openDialog(url, body, former = null) {
   const number = ++asking;
@@ -269,7 +274,7 @@ async function lookAgain() {
   const dialog = document.querySelector("dialog"), form = dialog?.querySelector("form");
   if (!form || isChanging || form.querySelector("[data-live=follows]") === null) return;
   const number = ++asking;
-  const answer = await ask(form.action, { method: "POST", body: new URLSearchParams([...new FormData(form), ["do", "look"]]) });
+  const answer = await ask(addressOf(form), { method: "POST", body: new URLSearchParams([...new FormData(form), ["do", "look"]]) });
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html").querySelector("dialog");
   if (fresh === null || number !== asking || !dialog.isConnected || fieldNames(dialog) !== fieldNames(fresh)) return;
   const former = textsOf(dialog);
@@ -310,11 +315,11 @@ document.addEventListener("submit", event => {
   isChanging = given.get("do") === "it";
   if (isChanging) { // the dialog opens again if the change is refused
     dialog.close();
-    isLeaving = dialog.hasAttribute("data-ends") && location.pathname === new URL(form.action).pathname.replace(/\/[^/]*$/, "");
+    isLeaving = dialog.hasAttribute("data-ends") && location.pathname === new URL(addressOf(form)).pathname.replace(/\/[^/]*$/, "");
     const place = document.querySelector("[data-part=result]");
     if (place !== null) { before = place.innerHTML; place.innerHTML = "<p>The change is under way…</p>"; }
   }
-  openDialog(form.action, given, dialog).finally(() => { isChanging = false; });
+  openDialog(addressOf(form), given, dialog).finally(() => { isChanging = false; });
 });
 
 // A page whose node does not answer keeps what somebody has typed, and sends it as soon as a node answers.
@@ -345,7 +350,7 @@ let checks = 0, checkLater = 0, repeats = 0;
 /** Check the answers of an assistant while somebody types them. Nodes can take a second to answer. */
 async function checkAnswers(form) {
   const number = ++checks;
-  const answer = await fetch(form.action, { method: "POST", body: new URLSearchParams(new FormData(form)) });
+  const answer = await fetch(addressOf(form), { method: "POST", body: new URLSearchParams(new FormData(form)) });
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
   if (!answer.ok || number !== checks) return; // somebody has typed more meanwhile
   replaceLive(form, fresh);
@@ -373,7 +378,7 @@ for (const kind of ["change", "input"]) {
     const form = event.target.closest("dialog form");
     if (form === null) return;
     clearTimeout(look);
-    look = setTimeout(() => isChanging || openDialog(form.action, new URLSearchParams([...new FormData(form), ["do", "look"]])), 300);
+    look = setTimeout(() => isChanging || openDialog(addressOf(form), new URLSearchParams([...new FormData(form), ["do", "look"]])), 300);
   });
 }
 
