@@ -50,6 +50,7 @@ HOMES = {
         "web.health_pages",
         "web.protection",
         "web.screen",
+        "web.setup_pages",
         "web.signing_in",
         "web.wizards",
     ],

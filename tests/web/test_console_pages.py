@@ -299,7 +299,7 @@ async def test_resource_without_news_is_shown_with_its_first_property(browser: B
     (site,) = world.view.resources_of[group].values()
     proven = {site.id: ResourceFact(state="online", proven_digests=(digest_of(site),))}
     await world.put((keys.fact_group(1, group), replace(world.view.facts[1, group].record, resources=proven)))
-    assert "site</a><p>/bin/sleep 9</p>" in (await browser.http.get("/groups/web")).text
+    assert 'site</a><p title="/bin/sleep 9">/bin/sleep 9</p>' in (await browser.http.get("/groups/web")).text
 
 
 async def test_group_without_failover_target_shows_what_would_help(browser: Browser) -> None:
