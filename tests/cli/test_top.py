@@ -194,7 +194,7 @@ async def test_group_opens_with_its_resources_and_explains_itself(line: CommandL
     async with person(line) as ann:
         await ann.select("db")
         await ann.pilot.press("e")
-        await ann.sees("Explanation of group db", "Why it does not run")
+        await ann.sees("Explanation of group db", "db is down on node2, because")
         await ann.pilot.press("escape", "enter")
         await ann.sees("RESOURCE", "db-program", "■ failed")
         await ann.pilot.press("escape")

@@ -11,7 +11,7 @@ from quorate.cli.amounts import Amount
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.noun import Noun
 from quorate.cli.secret_files import secret_file_option, secrets_in
-from quorate.cli.session import Session, changes, parse_pairs, reads
+from quorate.cli.session import Session, changes, not_empty, parse_pairs, reads
 
 
 @click.group(cls=Noun)
@@ -167,7 +167,7 @@ def create(
     help="Set a parameter of the fence agent. `NAME=` removes the parameter. For passwords, use --secret-file.",
 )
 @secret_file_option
-@click.option("--agent", metavar="PROGRAM", help="Use another fence agent.")
+@click.option("--agent", metavar="PROGRAM", callback=not_empty, help="Use another fence agent.")
 @click.option(
     "--node",
     "plugs",

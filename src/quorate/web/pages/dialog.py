@@ -265,14 +265,14 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
 def cluster_dialog(here: str, verb: str) -> Dialog | None:
     """Return the dialog of a remedy that is about the whole cluster, or None if there is none with this name."""
     known: dict[str, tuple[str, str, dict[str, object]]] = {
-        "resume-failover": ("Resume failover", "resume-failover", {}),
-        "end-maintenance": ("End the maintenance of the cluster", "maintenance --off", {"on": False}),
+        "resume-failover": ("Resume failover", "quorate cluster resume-failover", {}),
+        "end-maintenance": ("End the maintenance of the cluster", "quorate cluster maintenance --off", {"on": False}),
     }
     if verb not in known:
         return None
-    title, words, body = known[verb]
-    path = f"/v1/cluster/{words.split()[0]}"
-    return Dialog(title, "", "POST", path, here, "/", f"quorate cluster {words}", "overview", body)
+    title, command, body = known[verb]
+    path = f"/v1/cluster/{command.split()[2]}"
+    return Dialog(title, "", "POST", path, here, "/", command, "overview", body)
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
