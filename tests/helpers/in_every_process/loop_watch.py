@@ -154,6 +154,6 @@ def install() -> None:
     time.sleep = _noticing(time.sleep, "a pause")
     subprocess.Popen.communicate = _noticing(subprocess.Popen.communicate, "a program")  # type: ignore[method-assign]
     sys.addaudithook(_audit)
-    sys.settrace = _set_trace_patiently  # type: ignore[assignment]
+    sys.settrace = _set_trace_patiently
     gc.callbacks.append(_collections)
     logging.getLogger("quorate.tasks").addFilter(_TaskErrors())
