@@ -15,7 +15,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.files.control_groups import folder_of_process, freeze
 from quorate.lab.backends import processes_by_role
-from quorate.lab.scenario import GROUP, group_processes
+from quorate.lab.scenario import GROUP, PROGRAM, group_processes
 from quorate.node.etcd.member_health import election_ms_of
 from quorate.runtime.clock import boot_time_s
 
@@ -112,7 +112,8 @@ def with_setting(cluster: Cluster, name: str, value: str, former: str) -> Iterat
             yield
         finally:
             cluster.restore()
-            cluster.scenario.cli(1, "cluster", "set", f"{name}={former}")
+            recipe = cluster.lab.recipe(lambda _: None, PROGRAM)  # the restart of a member can cause an election
+            recipe.run_with_retries(cluster.lab.machine(1), "cluster", "set", f"{name}={former}")
         until("the leases are short again", lambda: max(left_s(cluster)) <= cluster.timings.lease_s, 120.0)
         assert (server(cluster), cluster.owners_since(began_s)) == (kept, [])
         assert {node: cluster.lease(node).incarnation_hash for node in NODES} == incarnations

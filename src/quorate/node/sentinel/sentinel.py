@@ -186,6 +186,7 @@ class Sentinel:
         self._settings: dict[type, Settings] = {}
         """The last message of each kind about the peers, their timings, and the groups."""
         self._lease_renewed = False
+        self._stepped_at = boot_time_s()
         self._bind_at = self._bound_at = self._checked_at = 0.0
         self._stopping = False
         self._stop_limit_at = 0.0
@@ -264,12 +265,13 @@ class Sentinel:
                 due.append(when)
         wake_at = min(*due, (self._freezer and self._freezer.deadline()) or math.inf)
         ready = self._selector.select(max(0.0, wake_at - now))
-        if boot_time_s() - max(now, wake_at) > STALL_S:
-            self._processes.hang_detector.stalled(boot_time_s())
-            self.loop.exchange.paths.stalled(boot_time_s())
         for callback in dict.fromkeys(key.data for key, _ in ready):  # all heartbeat sockets have the same callback
             callback()
         now = boot_time_s()
+        if now - max(self._stepped_at, wake_at) > STALL_S:  # the machine can also stop while the sentinel works
+            self._processes.hang_detector.stalled(now)
+            self.loop.exchange.paths.stalled(now)
+        self._stepped_at = now
         self.loop.tick(now)
         self._carry_out()
         self._use_freezer(None)
