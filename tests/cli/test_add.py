@@ -72,6 +72,15 @@ def test_service_is_one_change_and_the_command_names_the_next_one(line: CommandL
     assert "7" in line.run("resource", "show", "server").partition("restart_threshold")[2].splitlines()[0]
 
 
+def test_second_database_needs_its_own_folder_and_port_and_a_group_is_no_resource(line: CommandLine) -> None:
+    line.run("add", "db", "--postgresql", "--no-start")
+    refused = line.run("add", "db2", "--postgresql", "--no-start", status=2)
+    assert "data_folder_in_use" in refused
+    assert "already uses port 5432" in refused
+    line.run("add", "db2", "--postgresql", "--no-start", "port=5433", "data_folder=/var/lib/postgresql/15/second")
+    assert "name one of its resources: db/server" in line.run("logs", "db", status=2)
+
+
 def test_service_that_has_not_started_in_time_is_kept(line: CommandLine) -> None:
     shown = line.run("add", "web", "--program", "/bin/sleep 9", "user=nobody", "--timeout", "0", status=3)
     assert "web: not complete yet" in shown

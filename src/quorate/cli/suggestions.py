@@ -27,7 +27,8 @@ ELSEWHERE: Final = {
     **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
     **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs RESOURCE"),
     **dict.fromkeys(("resource move", "resource migrate", "resource relocate"), "group move GROUP --to NODE"),
-    **dict.fromkeys(("constraint", "resource ban", "resource clear"), "group set GROUP preferred_owners=NODE,NODE"),
+    **dict.fromkeys(("resource ban", "resource clear"), "resource set RESOURCE --possible-owner NODE,NODE"),
+    "constraint": "group set GROUP preferred_owners=NODE,NODE",
     **dict.fromkeys(("node add", "cluster node", "cluster join", "join", "host"), "token create"),
     **dict.fromkeys(("create", "group add"), "add NAME --unit UNIT"),
     **dict.fromkeys(("config", "cluster cib"), "export"),
@@ -54,5 +55,5 @@ def suggestion(noun: str, word: str, known: Collection[str]) -> str:
     if meant := ELSEWHERE.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
     same = (verb for verbs in _SAME_MEANING if noun and word in verbs for verb in verbs if verb in known)
-    found = next(same, "") or similar_name(word, known)
+    found = next(same, "") or similar_name(word, known) or (f"group {word}" if noun == "explain" else "")
     return " ".join(filter(None, ("quorate", noun, found))) if found else ""

@@ -171,13 +171,14 @@ def event_lines(event: Event) -> list[str]:
 
 
 def _cluster(status: ClusterStatus) -> Page:
+    old = " (outdated)" if is_outdated(status) else ""
     return Page(
         (
             Section(sentences=(status_headline(status),)),
             *_problems(status.problems),
-            *((Section("Groups", table=_groups(status.groups)),) if status.groups else ()),
-            Section("Nodes (outdated)" if is_outdated(status) else "Nodes", table=_nodes(status.nodes)),
-            *((Section("Networks", table=network_table(status.networks)),) if status.networks else ()),
+            *((Section(f"Groups{old}", table=_groups(status.groups)),) if status.groups else ()),
+            Section(f"Nodes{old}", table=_nodes(status.nodes)),
+            *((Section(f"Networks{old}", table=network_table(status.networks)),) if status.networks else ()),
             Section("Cluster", facts=cluster_facts(status)),
         )
     )
@@ -373,7 +374,7 @@ def _group(group: GroupView) -> Page:
     why = tuple(filter(None, (group.cause, *group.reasons)))
     sections = [Section(facts=facts), *_properties(group.settings)]
     if why:
-        sections.append(Section("Why on this node", sentences=why))
+        sections.append(Section("Why it came to this node, as things were then", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
     sections += replicas_section(group.replication)
     return Page(tuple(sections))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from shlex import quote
 from typing import TYPE_CHECKING, Final
 
 import click
@@ -95,8 +96,9 @@ def add(
     except Refused as refused:
         raise Refused([_placed(one, resources) for one in refused.problems]) from None
     changed = with_findings(changed, found)
+    failed = f"created, but it does not start. Correct it, or remove it with: quorate group destroy {quote(name)} --yes"
     if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
-        session.finish(changed, "created", failed=f"created, but it does not start; see: quorate logs {name}/server")
+        session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:
         print_problem(problem)
     _say_next(session, name, answers.get("address", ""), is_started=not no_start)
@@ -149,8 +151,6 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
 
 
 def _say_next(session: Session, name: str, address: str, *, is_started: bool) -> None:
-    from shlex import quote
-
     from quorate.schema.objects import GroupView
 
     if not is_started:
@@ -158,4 +158,4 @@ def _say_next(session: Session, name: str, address: str, *, is_started: bool) ->
         return say(f"next: quorate group start {quote(name)} --wait")
     owner = session.fetch(GroupView, "groups", name).owner
     say(f"{name} runs on {owner}" + (f", at {address.partition('/')[0]}" if address else ""))
-    return say(f"next: see it with quorate status, and test a failover with quorate drill kill {owner}")
+    return say(f"next: when quorate status shows no problems, test a failover: quorate drill kill {owner} --wait")

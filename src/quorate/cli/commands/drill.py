@@ -111,4 +111,8 @@ def _start(session: Session, kind: str, target: str) -> NoReturn:
     from quorate.schema.drills import NewDrill
 
     body = NewDrill(kind=kind, target=target)  # type: ignore[arg-type]
-    session.finish(session.change("POST", "drills", body=body), "the drill has succeeded", "the drill begins")
+    session.finish(
+        session.change("POST", "drills", body=body),
+        "the drill has succeeded",
+        "the drill begins; its result will be in: quorate drill list",
+    )

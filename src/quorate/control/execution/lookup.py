@@ -60,6 +60,9 @@ def find_resource(
         return found[0]
     if found:
         problems.append(ambiguous_name(name, map(view.full_name, found), where))
+    elif not has_group and (group := find_group(view, name, [])) is not None:
+        members = ", ".join(sorted(map(view.full_name, view.resources_of.get(group.id, {}).values()))) or "none"
+        problems.append(error("name_of_a_group", where=where, name=group.name, resources=members))
     else:
         names = map(view.full_name if has_group else view.resource_name, specs)
         problems.append(unknown_name("resource", name, names, where))

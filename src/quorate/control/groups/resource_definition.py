@@ -245,7 +245,24 @@ def change_resource(
 
 
 def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    return _node_address_problems(view, manifest, spec) + _data_folder_problems(view, manifest, spec)
+    checks = (_node_address_problems, _data_folder_problems, _port_problems)
+    return [problem for check in checks for problem in check(view, manifest, spec)]
+
+
+def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+    """Return a problem if another replicated resource of this type listens at the same addresses and port."""
+
+    def place(one: ResourceSpec) -> list[object]:
+        found = (manifest.find(name) for name in ("port", "listen_addresses"))
+        return [one.properties.get(known.name, known.default) for known in found if known is not None]
+
+    if not manifest.is_replicated or manifest.find("port") is None:
+        return []
+    return [
+        error("database_port_in_use", where="properties.port", resource=view.resource_name(other), port=place(spec)[0])
+        for other in (known.record for known in view.resources.values())
+        if other.type == spec.type and other.id != spec.id and place(other) == place(spec)
+    ]
 
 
 def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:

@@ -177,8 +177,10 @@ class OpenIncident:
             if self.detail:  # the sentence of the incident has the error
                 one.why = one.why.replace(f": {self.detail}", "")
         detect_ms = round(1000 * (self.detected_s - self.began_s))
+        stayed = {node for node, one in self.resumed.items() if not one.is_new_incarnation}  # nobody needed a proof
         each = [
-            (affected_group, affected_group.durations(detect_ms, self.detected_s)) for affected_group in affected_groups
+            (one, one.durations(detect_ms, self.resumed_s if one.former in stayed else self.detected_s))
+            for one in affected_groups
         ]
         durations = [one for _, one in each]
         longest = PhaseDurations(

@@ -246,7 +246,8 @@ class IncidentRecorder:
         made.waits_until_s = now_s + REPORTS_S + min(resumption.suspended_ms / 1000, LONGEST_PAUSE_S)
         name = node_name(view, node)
         made.timeline.add(lapsed_s, name, "suspends")
-        made.timeline.add(resumed_s, name, "resumes", frozen=counted(len(resumption.frozen), "group"))
+        going_on = f", and lets {counted(len(resumption.frozen), 'group')} go on" if resumption.frozen else ""
+        made.timeline.add(resumed_s, name, "resumes", frozen=going_on)
         made.add_kills(view, node, resumption, lapsed_s)
         for group in (*resumption.frozen, *resumption.killed):
             if group in view.groups and group in view.assignments and group not in made.affected_groups:

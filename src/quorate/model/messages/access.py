@@ -127,6 +127,12 @@ PROBLEMS: Final[Messages] = {
         remedy="choose another name; names that differ only in upper and lower case count as the same name",
         status=409,
     ),
+    "name_of_a_group": Message(
+        "{name} is a group, not a resource",
+        cause="The command needs one resource. A group has several.",
+        remedy="name one of its resources: {resources}",
+        status=404,
+    ),
     "name_unknown": Message(
         "there is no {kind} {name}",
         cause="The name is misspelt, or the object was renamed or deleted.",

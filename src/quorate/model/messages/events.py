@@ -257,7 +257,8 @@ STEPS: Final[Messages] = {
         cause="Groups that wait for this proof (`required_proof`) can start on other nodes now.",
     ),
     "resumes": Message(
-        "has a lease again, and lets {frozen} go on", cause="No other node had taken over the groups of the node."
+        "has a lease again{frozen:[, and lets N groups go on]}",
+        cause="No other node had taken over the groups of the node.",
     ),
     "silent": Message("sends its last heartbeat", cause="The incident began with the last heartbeat of the lost node."),
     "stopped": Message(

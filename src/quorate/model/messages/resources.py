@@ -79,7 +79,13 @@ PROBLEMS: Final[Messages] = {
     "data_folder_in_use": Message(
         "resource {resource} already keeps its data in {folder}",
         cause="Each of the two resources has a replica on the same nodes, so they would use the same files.",
-        remedy="choose another folder, and another port: {property}=FOLDER port=NUMBER",
+        remedy="choose another folder: {property}=FOLDER",
+        status=409,
+    ),
+    "database_port_in_use": Message(
+        "resource {resource} already uses port {port}",
+        cause="Each of the two resources has a replica on the same nodes, so the second one could not listen.",
+        remedy="choose another port: port=NUMBER",
         status=409,
     ),
     "dependency_form": Message(
@@ -152,7 +158,7 @@ PROBLEMS: Final[Messages] = {
         remedy="try again later",
     ),
     "nodes_not_checked": Message(
-        "the check before the creation was skipped on these nodes, because it took too long: {nodes}",
+        "these nodes were not checked, because they took too long: {nodes}",
         cause="Before a resource is created, the possible owners that are up are asked if they could run it. When "
         "the first node has answered, the command waits only one more second for the others. A busy node "
         "can need longer, although it is healthy.",
@@ -275,8 +281,7 @@ PROBLEMS: Final[Messages] = {
     "takes_effect_at_next_online": Message(
         "resource {resource} uses the new values only after its next start: {properties}",
         cause="The resource keeps running with the old values, so that the change does not interrupt it.",
-        remedy="to use the new values now: quorate resource stop {resource!q} --wait && quorate resource "
-        "start {resource!q}",
+        remedy="to use the new values now: quorate resource restart {resource!q} --wait",
     ),
     "type_not_installed": Message(
         "resource {resource} has the type {type}, which is not installed on this node",
