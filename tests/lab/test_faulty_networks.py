@@ -17,6 +17,7 @@ from real_nodes.cable import hear_announcements
 from real_nodes.made_labs import seen_from_here, state_folder
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
+from quorate.adapters.backup_files import read_backup
 from quorate.adapters.etcd.log_end import read_log_end
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
@@ -24,6 +25,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.scenario import ADDRESS, GROUP, PROGRAM
 from quorate.node.etcd.member_age import load_seen
 from quorate.runtime.clock import boot_time_s
+from quorate.wire.backup_archive import read_archive
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")
@@ -252,6 +254,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         for number in range(20):
             cluster.scenario.cli("node1", "group", "set", GROUP, f"description=lost {number}")
         until_known_as_older(cluster, copy / "store/node-1", 1, "node2")
+        until("node2 has copied the changes", lambda: "lost 19" in copied_values(cluster, "node2"), LIMIT_S)
         for node in NODES:
             cluster.lab.power_off(node)
         set_back(cluster, "node1", copy)
@@ -365,6 +368,12 @@ def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str)
         return seen is not None and copied.is_older_than(seen)
 
     until(f"{nodes} know of newer data", lambda: all(map(knows_more, nodes)), LIMIT_S)
+
+
+def copied_values(cluster: Cluster, node: str) -> str:
+    """Return the content of the local copy of the database. A node writes it some seconds after a change."""
+    copy = state(cluster, node) / "copy.tar"
+    return str(read_archive(read_backup(copy), str(copy))) if copy.exists() else ""
 
 
 def former_members(cluster: Cluster, node: str) -> set[str]:
