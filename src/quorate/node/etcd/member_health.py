@@ -25,6 +25,7 @@ from quorate.core.quorum.member_age import LogAhead, OlderLog
 from quorate.core.quorum.member_health import MemberHealth, compare_data, durations, line_with_cause, port_words
 from quorate.model import keys
 from quorate.model.base import encode
+from quorate.model.problems import Problem, error
 from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberFact
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
@@ -159,6 +160,16 @@ class MemberHealthTask:
         if fresh:
             self._differs, self._disagrees, self._compare_at = "", "", self._now()
             self._trust(False)
+
+    def problem(self) -> Problem | None:
+        """Return that the member's data differ from those of others, if the database does not say so.
+
+        A node whose member has other data may never be admitted. Then it cannot write its report.
+        """
+        known, name = self._view.store_member_fact(self._node), self._context.own_spec().name
+        if not self._disagrees or (known is not None and known.data_difference):
+            return None
+        return error("store_members_disagree", where=f"node.{name}", node=name, difference=self._disagrees)
 
     def _trust(self, trusted: bool) -> None:
         if trusted != self.trusted:

@@ -49,6 +49,7 @@ class NodeProblems(LocalValue):
             self.light.problem(),
             self.quorum.witness.problem,
             self._older_disk(),
+            background.member_health.problem(),
             self._taken_port(),
             self._older_release(),
             self.listeners.console_problem(),
