@@ -382,11 +382,18 @@ def former_members(cluster: Cluster, node: str) -> set[str]:
 
 
 def take_snapshot(cluster: Cluster, node: str, part: str = "") -> Path:
-    """Copy the state folder of a machine, or a folder in it, to this computer. Return the copy."""
-    copy = cluster.lab.folder / node / "snapshot"
+    """Copy the state folder of a machine, or a folder in it, to this computer. Return the copy.
+
+    The member of the database stands still meanwhile, so that its log and its data file are of the same moment.
+    """
+    copy, lab = cluster.lab.folder / node / "snapshot", cluster.lab
     shutil.rmtree(copy, ignore_errors=True)
-    with state_folder(cluster.lab, node) as folder:
-        return Path(shutil.copytree(folder / part, copy))
+    with state_folder(lab, node) as folder:
+        backends.stop(backends.processes_by_role(lab.backend.processes(lab.machine(node))).get("etcd", ()))
+        try:
+            return Path(shutil.copytree(folder / part, copy))
+        finally:
+            lab.unfreeze(node)
 
 
 def set_back(cluster: Cluster, node: str, source: Path, part: str = "") -> None:
