@@ -137,7 +137,12 @@ def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluste
         cluster.lab.power_off("node3")
         cluster.lab.power_on("node3", PROGRAM)
 
-    assert f"as on the other nodes: {VERSION}" in solve(cluster, "node_outside", install)
+    def names_version() -> bool:
+        """The others hear the node a moment before it asks to be admitted, and names its version."""
+        return f"as on the other nodes: {VERSION}" in (problem(cluster, "node_outside", "node1") or "")
+
+    until("the status names the version", names_version, LIMIT_S)
+    solve(cluster, "node_outside", install)
     until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
 
 
@@ -365,11 +370,10 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
     for words, named in (
         (("q1-no-token", "--network=a=10.77.1.3/24"), "copy the complete token"),
         ((token(cluster), "--network=a=10.77.1.99/24", "--network=b=10.77.2.3/24"), "give an address of this machine"),
-        ((token(cluster), "--network=a=10.77.1.3/24"), "--network b="),
     ):
         status, said = join(cluster, "node3", *words)
         assert (status, named in said) == (2, True), said
-    assert join(cluster, "node3")[0] == 0
+    assert join(cluster, "node3", token(cluster), "--network=a=10.77.1.3/24")[0] == 0, "it finds network b itself"
 
 
 def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(cluster: Cluster) -> None:

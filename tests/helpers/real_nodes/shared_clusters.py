@@ -88,6 +88,7 @@ def two_nodes() -> Lab:
 def three_machines() -> Cluster:
     """Three nodes in namespaces that vote, and a group with an address and a web server on its preferred owner."""
     made: Cluster = SHARED.get("three_machines", _with_web_server)
+    made.until_complete()
     return made
 
 

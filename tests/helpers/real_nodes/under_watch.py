@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import json
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 
 from promises import check_one_owner, check_probes
@@ -158,12 +158,16 @@ class Cluster:
         """Start the node as its administrator would."""
         self.lab.recipe(lambda _: None, PROGRAM).run(self.lab.machine(node))
 
-    def _is_complete_or_start(self) -> bool:
-        """Return True if the cluster is complete. Start nodes again that were still stopping at their last start."""
-        for machine in self.lab.plan.node_machines:
-            if "sentinel" not in backends.processes_by_role(self.lab.backend.processes(machine)):
-                self.run_node(machine.name)
-        return self._is_complete()
+    def until_complete(self) -> None:
+        """Wait until every node is up, votes and has a lease. Start the nodes that do not run, or stop meanwhile."""
+
+        def is_complete_or_start() -> bool:
+            for machine in self.lab.plan.node_machines:
+                if not _runs_node(self.lab.backend.processes(machine)):
+                    self.run_node(machine.name)
+            return self._is_complete()
+
+        until("every node is up and votes", is_complete_or_start, 2 * LIMIT_S)
 
     def restore(self) -> None:
         """Remove all faults, and wait until every node votes and the group is on its preferred owner."""
@@ -173,9 +177,7 @@ class Cluster:
                 self.lab.power_on(machine.name, PROGRAM)
             elif self.lab.backend.is_frozen(machine):
                 self.lab.unfreeze(machine.name)
-            if "sentinel" not in backends.processes_by_role(self.lab.backend.processes(machine)):
-                self.run_node(machine.name)
-        until("every node is up and votes", self._is_complete_or_start, 2 * LIMIT_S)
+        self.until_complete()
         if self.scenario.owner().name != PREFERRED_NODE:
             self.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", PREFERRED_NODE, "--wait")
         self.until_answering(PREFERRED_NODE)
@@ -185,7 +187,19 @@ class Cluster:
         store, nodes = status["store"], status["nodes"]
         assert isinstance(store, dict)
         assert isinstance(nodes, list)
-        return len(store["voters_up"]) == len(nodes) and all(node["state"] == "up" for node in nodes)
+        if len(store["voters_up"]) != len(nodes) or any(node["state"] != "up" for node in nodes):
+            return False
+        # After a start of all nodes, the database still lists their former incarnations as up.
+        return all(self.lease(node["name"]).lease_until_s > boot_time_s() for node in nodes)
+
+
+def _runs_node(pids: Collection[int]) -> bool:
+    """Return True if a sentinel runs or is about to. A second one would wait, and undo the next stop of the first."""
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            if b"\0node\0run\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
+                return True
+    return "sentinel" in backends.processes_by_role(pids)
 
 
 @contextlib.contextmanager
