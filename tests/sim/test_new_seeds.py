@@ -30,6 +30,7 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
 BATCHES: Final = 10
 
 ONCE_FAILED: Final = [
+    ("silences", 211891665),
     ("cluster", 470081027),
     ("upgrades", 470080987),
     *(("cluster", seed) for seed in (0, 122, 42, 46, 93, 142, 172, 184, 186, 195, 223, 294, 376, 92)),

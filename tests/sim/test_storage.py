@@ -62,7 +62,7 @@ def test_every_guarantee_holds_in_random_clusters_with_a_quorum_storage() -> Non
     counts: Counter[tuple[int, str]] = Counter()
     for seed in SEEDS:
         result = run(draw_with_storage(seed))
-        command = replay_command(seed, storage=True)
+        command = replay_command(seed, kind="storage")
         assert not result.problem, f"seed {seed}: {result.problem}; replay with: {command}"
         counts += result.counts
     assert counts[0, "quorum storage claimed"] > 2 * len(SEEDS), "who holds the storage hardly ever changed"

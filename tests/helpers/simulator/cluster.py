@@ -302,6 +302,8 @@ class SimCluster:
                 loop = node.service.loop
                 if loop is None or not loop.membership.leaving:
                     found.append(f"node {node.number} is switched on, but not up")
+            elif self.engine.read(keys=[keys.join(node.number)]).items:
+                found.append(f"node {node.number} is up, but still asks to be admitted")
         return found
 
 

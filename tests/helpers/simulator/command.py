@@ -10,6 +10,7 @@ import multiprocessing
 import os
 import sys
 from collections import Counter
+from typing import Final
 
 import click
 
@@ -17,7 +18,7 @@ from quorate.cli.session import refuse_options
 from quorate.cli.terminal import say, say_json, say_progress
 from quorate.model.shown_text import counted
 from simulator.broken_rules.rules import BrokenRule
-from simulator.random_cluster import draw, draw_with_storage
+from simulator.random_cluster import draw, draw_with_silences, draw_with_storage
 from simulator.run import Result, replay_command, run
 
 MIN_BRANCH_USES = 100
@@ -68,10 +69,12 @@ BRANCHES = (
 """The rules, and the branches of rules 4, 8, 11, 12 and 13, that the seeds must exercise."""
 
 
-def _run_seed(job: tuple[int, str, bool]) -> Result:
-    seed, broken_rule, storage = job
-    drawing = draw_with_storage if storage else draw
-    return run(drawing(seed, broken_rule=BrokenRule[broken_rule] if broken_rule else None))
+KINDS: Final = {"cluster": draw, "storage": draw_with_storage, "silences": draw_with_silences}
+
+
+def _run_seed(job: tuple[int, str, str]) -> Result:
+    seed, broken_rule, kind = job
+    return run(KINDS[kind](seed, broken_rule=BrokenRule[broken_rule] if broken_rule else None))
 
 
 @click.command()
@@ -91,7 +94,10 @@ def _run_seed(job: tuple[int, str, bool]) -> Result:
     metavar="N",
     help="Number of processes that simulate at the same time. Default: one for each processor core.",
 )
-@click.option("--storage", is_flag=True, help="Simulate only clusters of two or four nodes with a quorum storage.")
+@click.option("--storage", "kind", flag_value="storage", help="Only two or four nodes with a quorum storage.")
+@click.option(
+    "--silences", "kind", flag_value="silences", help="Only silences of all networks, and changes of timings."
+)
 @click.option(
     "--broken-rule",
     type=click.Choice([rule.name for rule in BrokenRule]),
@@ -104,7 +110,7 @@ def simulate(
     first: int,
     seed: int | None,
     trace: bool,
-    storage: bool,
+    kind: str | None,
     workers: int,
     broken_rule: str | None,
     as_json: bool,
@@ -121,13 +127,13 @@ def simulate(
     if seed is not None:
         refuse_options("with --seed", "seeds", "first", "workers", "as_json")
         rule = BrokenRule[broken_rule] if broken_rule else None
-        result = run((draw_with_storage if storage else draw)(seed, broken_rule=rule), trace=trace)
+        result = run(KINDS[kind or "cluster"](seed, broken_rule=rule), trace=trace)
         for line in result.log:
             say(line)
         say(f"seed {seed}: {result.problem or 'every check passed'}")
         sys.exit(1 if result.problem else 0)
     refuse_options("without --seed", "trace")
-    jobs = [(number, broken_rule or "", storage) for number in range(first, first + seeds)]
+    jobs = [(number, broken_rule or "", kind or "cluster") for number in range(first, first + seeds)]
     counts: Counter[tuple[int, str]] = Counter()
     failures: list[Result] = []
     virtual_s = real_s = 0.0
@@ -137,15 +143,15 @@ def simulate(
             virtual_s, real_s = virtual_s + result.virtual_s, real_s + result.real_s
             if result.problem:
                 failures.append(result)
-                command = replay_command(result.seed, storage=storage, broken_rule=broken_rule or "")
+                command = replay_command(result.seed, kind=kind or "", broken_rule=broken_rule or "")
                 say(f"seed {result.seed}: {result.problem}\n  → see every step: {command}", err=True)
             say_progress(f"{done} of {seeds} seeds, {len(failures)} failed")
     _print(seeds, counts, failures, virtual_s, real_s, as_json=as_json)
     rare_branches = [branch for branch in BRANCHES if counts[branch] * 1000 < MIN_BRANCH_USES * seeds]
-    if not storage and seeds >= MIN_SEEDS and rare_branches:
+    if not kind and seeds >= MIN_SEEDS and rare_branches:
         names = ", ".join(f"{name} (rule {rule})" for rule, name in rare_branches)
         say(f"too rarely used: {names}\n  → change how often each fault occurs, in simulator/profiles.py", err=True)
-    sys.exit(1 if failures or (not storage and seeds >= MIN_SEEDS and rare_branches) else 0)
+    sys.exit(1 if failures or (not kind and seeds >= MIN_SEEDS and rare_branches) else 0)
 
 
 def _print(

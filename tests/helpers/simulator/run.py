@@ -79,7 +79,7 @@ def judge(world: World) -> str:
     return ""
 
 
-def replay_command(seed: int, *, storage: bool = False, broken_rule: str = "") -> str:
+def replay_command(seed: int, *, kind: str = "", broken_rule: str = "") -> str:
     """Return the command that runs the simulation of a seed again."""
     broken = f" --broken-rule {broken_rule}" if broken_rule else ""
-    return f"scripts/simulate --seed {seed} --trace{' --storage' if storage else ''}{broken}"
+    return f"scripts/simulate --seed {seed} --trace{kind and f' --{kind}'}{broken}"

@@ -37,7 +37,7 @@ from quorate.core.authority.timings import Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
 from quorate.model.membership import JoinRequest, MemberRecord
-from quorate.model.records import Put, Unchanged
+from quorate.model.records import Absent, Put, Unchanged
 from quorate.model.versions import OWN_SOFTWARE
 
 HOST_WAIT_S = 5.0
@@ -315,7 +315,10 @@ class Membership:
                 software=self.software,
             )
             request = with_times(request, self._lease_change.in_use)
-            context.commit(purposes.Join(), (), (Put(keys.join(self.node), encode(request)),))
+            # Without the guard, a repeated request could arrive after the admission, and would stay for ever.
+            known, key = view.members.get(self.node), keys.member(self.node)
+            not_admitted = Absent(key) if known is None else Unchanged(key, known.revision)
+            context.commit(purposes.Join(), (not_admitted,), (Put(keys.join(self.node), encode(request)),))
         formation = self._duties.formation
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id, self.awaited)
