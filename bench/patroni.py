@@ -14,10 +14,11 @@ import json
 import time
 from typing import Final
 
+from servers.postgresql_programs import PROGRAMS
+
 from other_clusters import LIMIT_S, NODES, machines, pause_at_random, require, run, start
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT
 from quorate.lab.scenario import Scenario
-from quorate.resources.postgresql.server import PROGRAMS
 from quorate.runtime.overriding import override
 from replicated_database import Database
 

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from real_nodes import database_prober
+from servers.postgresql_programs import PROGRAMS
 
 from figures import exit_status, report, report_runs
 from quorate.lab import backends
@@ -27,7 +28,6 @@ from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
-from quorate.resources.postgresql.server import PROGRAMS
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 

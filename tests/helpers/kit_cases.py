@@ -63,7 +63,7 @@ GUEST: Final = """cat >/run/guest.xml <<END
 <domain type="qemu"><name>guest</name><memory unit="MiB">32</memory><os><type arch="x86_64">hvm</type></os></domain>
 END"""
 
-PSQL: Final = "/usr/lib/postgresql/15/bin/psql -h $ADDRESS -U postgres -XAtqc"
+PSQL: Final = "psql -h $ADDRESS -U postgres -XAtqc"
 POSTGRESQL_CLIENTS: Final = ClientCommands(
     write=f'{PSQL} "CREATE TABLE IF NOT EXISTS written (number int PRIMARY KEY); INSERT INTO written VALUES ($NUMBER)"',
     read=f'{PSQL} "SELECT number FROM written"',

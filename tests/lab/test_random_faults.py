@@ -26,6 +26,7 @@ from promises import check_nothing_lost, check_one_owner
 from real_nodes.made_labs import node_states, quorate_output, sync_disk, voters_up, with_systemd
 from real_nodes.process_watch import ProcessWatch
 from real_nodes.under_watch import until
+from servers.postgresql_programs import PROGRAMS
 
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab
@@ -35,7 +36,6 @@ from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
 from quorate.lab.shared_disks import SharedDisks, path
 from quorate.lab.type_check.replicas import ReplicaTrial
-from quorate.resources.postgresql.server import PROGRAMS
 from quorate.runtime.clock import boot_time_s
 
 SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))

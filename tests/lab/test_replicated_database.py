@@ -24,7 +24,7 @@ pytestmark = pytest.mark.root
 ADDRESS = "10.77.9.110"
 DISK = "/var/lib/quorate/database"
 READERS = "10.77.9.111"
-PSQL = "/usr/lib/postgresql/15/bin/psql -h $ADDRESS -U postgres -XAtqc"
+PSQL = "psql -h $ADDRESS -U postgres -XAtqc"
 COMMANDS = ClientCommands(
     write=f'{PSQL} "CREATE TABLE IF NOT EXISTS written (number int PRIMARY KEY); INSERT INTO written VALUES ($NUMBER)"',
     read=f'{PSQL} "SELECT number FROM written"',
@@ -130,7 +130,7 @@ def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario)
         scenario.until("the former primary is frozen", lambda: not can_run(server))
         hosts = ",".join(f"10.77.9.{machine.number}" for machine in (former, *others))
         source = f"host={hosts} user=postgres connect_timeout=2 target_session_attrs=read-write"
-        ask = f"/usr/lib/postgresql/15/bin/psql '{source}' -XAtqc 'SELECT 1' 2>&1 || true"
+        ask = f"psql '{source}' -XAtqc 'SELECT 1' 2>&1 || true"
         assert "timeout expired" in shell_on(scenario, "client", ask.replace(hosts, hosts.partition(",")[0]))
         scenario.until("the new primary answers", lambda: shell_on(scenario, "client", ask) == "1\n", 60.0)
     finally:

@@ -21,12 +21,12 @@ from real_nodes.postgresql_replicas import (
     three_replicas,
     watch_until,
 )
+from servers.postgresql_programs import PROGRAMS
 
 from quorate.model.resources.properties import check_value
 from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.members import without_backlog
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server import PROGRAMS
 from quorate.resources.redis import manifest as redis
 from quorate.sdk.replicated_type import Promotion, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere

@@ -231,7 +231,7 @@ async def test_missing_server_is_reported_with_its_package(node: Node, kind: typ
     given: dict[str, PropertyValue] = {"folder": str(node.folder), "clients": ["192.0.2.0/24"], "port": 12049}
     given |= {"share_name": "files", "guests": True} if kind is SambaShare else {}
     context = MemoryContext(complete_properties(kind.manifest, given), World(answer_call=lambda *_: (127, False)))
-    with pytest.raises(CannotComeOnlineHere, match=f"install the Debian package {kind.package}"):
+    with pytest.raises(CannotComeOnlineHere, match=f"install {kind.packages[0]}"):
         await kind(context).online()
 
 

@@ -20,6 +20,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.packages import install_step
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, limit_properties, number_property
 from quorate.runtime.overriding import override
@@ -157,7 +158,7 @@ class Container(SandboxedService):
             await self._provide_image(settings)
             await self._run(settings)
         except CannotStart as problem:
-            raise CannotComeOnlineHere(f"{problem}. Install the Debian packages podman and crun") from problem
+            raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('podman', 'crun')}") from problem
         except CannotLimit as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
         self._left_processes = True

@@ -21,6 +21,7 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.packages import install_step
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
@@ -267,7 +268,7 @@ class NetworkName(ResourceType):
         if end.exit_code == 0:
             return ""
         if end.exit_code == PROGRAM_MISSING:
-            return "the program nsupdate is missing on this node; install the Debian package bind9-dnsutils"
+            return f"the program nsupdate is missing on this node: {install_step('bind9-dnsutils')}"
         lines = [line.strip("; ") for line in end.output.splitlines()]
         return f"{settings.server} port {settings.port}: {'; '.join(filter(None, lines)) or f'nsupdate {end.words}'}"
 

@@ -24,6 +24,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, within
+from quorate.resources.packages import install_step
 from quorate.resources.shared_properties import number_property
 from quorate.resources.single_calls import call_alone
 from quorate.runtime.overriding import override
@@ -278,7 +279,7 @@ class VirtualMachine(ResourceType):
         try:
             return await call_alone(self.context, program, limit_ms)
         except CannotStart as problem:
-            raise CannotComeOnlineHere(f"{problem}. Install the Debian package libvirt-clients") from problem
+            raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('libvirt-clients')}") from problem
 
 
 def _name_in(definition: str) -> str:

@@ -12,13 +12,13 @@ from pathlib import Path
 from typing import Final
 
 from real_nodes.hosted_processes import hosted_processes
+from servers.postgresql_programs import PROGRAMS
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resource_host.facilities.authority import DerivedAuthority
 from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server import PROGRAMS
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition
 

@@ -64,7 +64,7 @@ class _OutData(ctypes.Structure):
 
 
 def _library() -> ctypes.CDLL:
-    library = ctypes.CDLL("libiscsi.so.7")
+    library = ctypes.CDLL(ctypes.util.find_library("iscsi"))
     library.iscsi_create_context.restype = ctypes.c_void_p
     library.iscsi_create_context.argtypes = [ctypes.c_char_p]
     for name in ("iscsi_set_targetname", "iscsi_set_session_type", "iscsi_full_connect_sync", "iscsi_disconnect"):
@@ -171,7 +171,7 @@ def _free_port() -> int:
 def running_target(folder: Path) -> Iterator[Target]:
     """Run a target with one disk until the end of the block.
 
-    This needs root, and the Debian packages tgt and libiscsi7.
+    This needs root, and tgt and libiscsi.
     """
     disk, port = folder / "disk", _free_port()
     with disk.open("wb") as file:

@@ -7,17 +7,22 @@ could not be trusted as the client: it would keep data in the memory that the se
 from __future__ import annotations
 
 import ctypes
+import ctypes.util
 import errno
+import functools
 import os
 import socket
 from typing import Any, Final, Self
 
-LIBRARY: Final = "libnfs.so.13"
-"""The Debian package libnfs13 has this library."""
 NFS_VERSION: Final = 4
 CONNECTION_LIMIT_S: Final = 0.1
 NO_ANSWER: Final = (-errno.EIO, -errno.EINTR)
 """The results of a call if the connection is lost, or if the server does not answer in time."""
+
+
+@functools.cache
+def _library() -> ctypes.CDLL:
+    return ctypes.CDLL(ctypes.util.find_library("nfs") or "libnfs.so")
 
 
 class NfsFile:
@@ -28,7 +33,7 @@ class NfsFile:
         # libnfs waits long for a machine that does not answer. A caller can try again soon.
         socket.create_connection((host, port), timeout=CONNECTION_LIMIT_S).close()
         self._has_answered = True
-        self._library: Any = ctypes.CDLL(LIBRARY)
+        self._library: Any = _library()
         self._library.nfs_init_context.restype = ctypes.c_void_p
         self._library.nfs_get_error.restype = ctypes.c_char_p
         self._context = ctypes.c_void_p(self._library.nfs_init_context())

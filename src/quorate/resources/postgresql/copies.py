@@ -13,7 +13,7 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import PROGRAMS, STANDBY_MARK, Server
+from quorate.resources.postgresql.server import STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, FINGERPRINT
 from quorate.sdk.facilities import CallEnd
@@ -24,7 +24,7 @@ COPY_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 ASK_LIMIT_S: Final = 1.0
 """The longest wait for a primary. The cluster may want to seal this replica in the meantime."""
 EMPTY: Final = 'find "$1" -mindepth 1 -delete'
-RECOVER: Final = f'{PROGRAMS}/postgres --single -D "$1" -c config_file="$2" postgres </dev/null'
+RECOVER: Final = '"$3" --single -D "$1" -c config_file="$2" postgres </dev/null'
 """Lets PostgreSQL read its log to the end, and write a checkpoint."""
 
 
@@ -146,7 +146,7 @@ class Copies:
 
     async def _recover(self) -> CallEnd:
         folder, file = self._server.settings.data_folder, str(self._folders.run / MAIN)
-        return await self._run("reading the log", "/bin/sh", "-c", RECOVER, "sh", folder, file)
+        return await self._run("reading the log", "/bin/sh", "-c", RECOVER, "sh", folder, file, self._server.program)
 
     async def _copy(self, primary: Replica, source: str) -> None:
         detail = f"copying all data of {primary.node}"

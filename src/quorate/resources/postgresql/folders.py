@@ -18,7 +18,8 @@ from quorate.files.paths import flush_folder, locate_file, read_start, write_fil
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.configuration import SOCKET_FOLDER
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.server import STANDBY_MARK, VERSION
+from quorate.resources.postgresql.programs import NoPrograms, find_programs
+from quorate.resources.postgresql.server import STANDBY_MARK
 from quorate.resources.postgresql.tls import files_of_administrator
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -47,7 +48,7 @@ class DataFolder(LocalValue, kw_only=True):
     @property
     def usable(self) -> bool:
         """Return True if PostgreSQL can start with these data."""
-        return self.version == VERSION and self.is_complete and not self.has_diverged
+        return bool(self.version) and self.is_complete and not self.has_diverged
 
 
 class Folders:
@@ -55,23 +56,28 @@ class Folders:
 
     def __init__(self, resource_id: str) -> None:
         self.run = RUN_FOLDER / resource_id
+        self.programs = Path("/nowhere")
+        """The folder with the programs for the data that `look` has last found."""
+        self._found_for: tuple[str, str] | None = None
         self._id = resource_id.encode()
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S)
 
     async def look(self, settings: Settings) -> DataFolder:
-        """Return what the data folder contains. Raise CannotComeOnlineHere if its data have another version."""
+        """Return what the data folder contains. Raise CannotComeOnlineHere if no program here can use the data."""
 
         def work() -> DataFolder:
             version, is_complete = data_version(settings), not _note(settings).exists()
+            if (version, settings.program_folder) != self._found_for or not version:
+                self.programs, self._found_for = find_programs(settings, version), (version, settings.program_folder)
             mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARK, "standby.signal"))
             return DataFolder(
                 version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
             )
 
-        found = await self._run(work)
-        if found.version not in {"", VERSION}:
-            raise CannotComeOnlineHere(wrong_version(settings, found.version))
-        return found
+        try:
+            return await self._run(work)
+        except NoPrograms as problem:
+            raise CannotComeOnlineHere(str(problem)) from problem
 
     async def require_usable(self, settings: Settings) -> None:
         """Raise CannotComeOnlineHere if PostgreSQL must not start with the data."""
@@ -188,14 +194,6 @@ def data_version(settings: Settings) -> str:
         return read_start(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
         return ""
-
-
-def wrong_version(settings: Settings, found: str) -> str:
-    """Return why data of another version cannot be used."""
-    return (
-        f"{settings.data_folder} has data of PostgreSQL {found}, but this type needs PostgreSQL {VERSION}; upgrade "
-        "them with pg_upgrade, or set another data_folder"
-    )
 
 
 def _note(settings: Settings) -> Path:

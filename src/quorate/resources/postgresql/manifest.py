@@ -16,7 +16,7 @@ from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, p
 MANIFEST: Final = Manifest(
     name="postgresql",
     display_name="PostgreSQL",
-    description="A PostgreSQL 15 database with replicas on the other nodes. No acknowledged change is lost.",
+    description="A PostgreSQL database with replicas on the other nodes. No acknowledged change is lost.",
     handle_kinds=("process",),
     can_be_suspended=True,
     is_replicated=True,
@@ -28,9 +28,18 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
-            default="/var/lib/postgresql/15/quorate",
-            words="folder with the data, on a disk of each node; data of PostgreSQL 15 that exist there are used; "
+            default="/var/lib/postgresql/quorate",
+            words="folder with the data, on a disk of each node; existing data of PostgreSQL 15 to 18 are used; "
             "a change moves no data, so take the group offline and move them on every node",
+        ),
+        PropertyDefinition(
+            name="program_folder",
+            kind=PropertyKind.STRING,
+            form=PropertyForm.PLAIN_PATH,
+            path_use=PathUse.USER_ONLY,
+            default="",
+            words="folder with the programs of PostgreSQL; empty: the installed version that the data need, and the "
+            "newest one for a new database",
         ),
         TAKE_OVER,
         port_property(5432, "TCP port of the database, the same on all nodes"),
@@ -72,6 +81,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of the resource, as typed values."""
 
     data_folder: str
+    program_folder: str
     take_over: bool
     port: int
     listen_addresses: list[str]

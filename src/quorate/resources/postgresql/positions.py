@@ -36,7 +36,7 @@ _PAGE_BYTES: Final = 8192
 _PAGE_HEAD_BYTES: Final = 24
 _SEGMENT_HEAD_BYTES: Final = 40
 _LAST_ENTRY_BYTES: Final = 120
-"""The size of the entry that PostgreSQL 15 writes last when it is stopped."""
+"""The size of the entry that PostgreSQL 15 to 18 write last when they are stopped."""
 
 
 class LogState(LocalValue, kw_only=True):

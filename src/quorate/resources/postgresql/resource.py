@@ -20,7 +20,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.copies import Copies
-from quorate.resources.postgresql.folders import Folders, data_version, wrong_version
+from quorate.resources.postgresql.folders import Folders, data_version
 from quorate.resources.postgresql.full_disk import FullDisk
 from quorate.resources.postgresql.history import HistoryArchive, file_name
 from quorate.resources.postgresql.log_end import ServerLog
@@ -29,7 +29,8 @@ from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.members import Members
 from quorate.resources.postgresql.new_database import create_database
 from quorate.resources.postgresql.older_copy import check_recovered, older_copy
-from quorate.resources.postgresql.server import PROGRAMS, STANDBY_MARK, TELLS_TIMELINE, VERSION, Server
+from quorate.resources.postgresql.programs import NoPrograms, find_programs
+from quorate.resources.postgresql.server import STANDBY_MARK, TELLS_TIMELINE, Server
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.program_checks import check_program
@@ -57,27 +58,23 @@ class Postgresql(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has PostgreSQL 15 and its user, and no data of another version."""
+        """Check if this node has the user, and the version of PostgreSQL that its data need."""
         settings = self.read_settings(Settings)
         try:
-            found = data_version(settings)
-            reason = wrong_version(settings, found) if found not in {"", VERSION} else ""
-        except OSError as problem:
-            reason = str(problem)
-        version = NodeCheck(
-            code="data_version",
-            words=f"PostgreSQL {VERSION} can use {settings.data_folder}",
-            passed=not reason,
-            reason=reason,
-            property="data_folder",
-        )
-        return (*check_program("type", f"{PROGRAMS}/postgres", settings.user), version)
+            programs = find_programs(settings, data_version(settings))
+        except (NoPrograms, OSError) as problem:
+            words = f"PostgreSQL can use {settings.data_folder}"
+            return (
+                NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
+            )
+        return check_program("program_folder", str(programs / "postgres"), settings.user)
 
     @override
     async def open(self) -> None:
         """Prepare this instance. Nothing runs yet."""
         self._folders = Folders(self.context.resource_id)
-        self._server = Server(self.context, self.read_settings(Settings), self._folders.run, self._on_end)
+        settings, folders = self.read_settings(Settings), self._folders
+        self._server = Server(self.context, settings, folders.run, self._on_end, lambda: folders.programs)
         self._logins = Logins(self.context, self._server)
         self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
         self._members = Members(self.context, self._server, self._setting, self._logins.former)

@@ -28,9 +28,6 @@ from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-VERSION: Final = "15"
-PROGRAMS: Final = Path(f"/usr/lib/postgresql/{VERSION}/bin")
-
 CALL_LIMIT_MS: Final = 20_000
 QUERY_LIMIT_S: Final = 20.0
 START_INTERVAL_S: Final = 0.005
@@ -55,9 +52,9 @@ for file in $(ls -r pg_wal | grep 'history$'); do [ -s "pg_wal/$file" ] && break
 STOP: Final = 'read -r main < "$1" && kill -INT "$main"'
 """Asks the process in the lock file of the socket to stop. The user of the server can write any number there, so this
 runs with his rights, and never with those of root."""
-END_SILENT_CLIENTS: Final = f"""read -r main < "$1" || exit
-for title in $(grep -lsz '^{PROGRAMS}/postgres$' /proc/[0-9]*/cmdline); do
-    process=${{title%/*}}
+END_SILENT_CLIENTS: Final = """read -r main < "$1" || exit
+for title in $(grep -lszxF "$2" /proc/[0-9]*/cmdline); do
+    process=${title%/*}
     [ "$process/ns/pid" -ef /proc/self/ns/pid ] || continue # /proc shows the whole machine, with its numbers
     number=$(sed -n 's/^NSpid:.*\\s//p' "$process/status")
     [ "$number" = "$main" ] || kill -TERM "$number"
@@ -70,8 +67,8 @@ those above its limit, and those that have connected during the stop.
 SILENT_CLIENTS_S: Final = 0.5
 """How long a stop waits for such clients."""
 JOIN_AUTHORITIES: Final = 'cd "$1" && cat -- "$2" "$3" > "$4.new" && mv "$4.new" "$4"'
-READ_SETTINGS: Final = f"""data=$1 file=$2; shift 2
-for name; do {PROGRAMS}/postgres -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
+READ_SETTINGS: Final = """server=$1 data=$2 file=$3; shift 3
+for name; do "$server" -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
 """Prints the configured value of each named setting. It also reads the file of ALTER SYSTEM."""
 DROPPED: Final = (
     "the database system is starting up",
@@ -98,8 +95,19 @@ _ADDITION: Final = re.compile(r"\b(DETAIL|HINT): ")
 class Server:
     """One PostgreSQL server, which runs or not. `on_end` is called if it ends by itself."""
 
-    def __init__(self, context: Context, settings: Settings, folder: Path, on_end: Callable[[], None]) -> None:
-        """`folder` has the configuration files, and the folder with the socket of the server."""
+    def __init__(
+        self,
+        context: Context,
+        settings: Settings,
+        folder: Path,
+        on_end: Callable[[], None],
+        programs: Callable[[], Path],
+    ) -> None:
+        """`folder` has the configuration files, and the folder with the socket of the server.
+
+        `programs` returns the folder with the programs that can use the data.
+        """
+        self._programs = programs
         self.settings = settings
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self.raised_limits: Mapping[str, int] = {}
@@ -118,13 +126,18 @@ class Server:
         """Return True if the server runs, or is starting."""
         return self._runs
 
+    @property
+    def program(self) -> str:
+        """Return the path of the server's program."""
+        return str(self._programs() / "postgres")
+
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return at once. With `standby`, it changes nothing until it is promoted."""
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
         await self.join_authorities()
         await self.kill()
         settings = self.settings
-        server = (f"{PROGRAMS}/postgres", "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
+        server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
         copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters)
@@ -151,7 +164,7 @@ class Server:
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return all limits with which a standby can apply its log, and those that are higher than configured."""
         needed = (await self.control_data()).limits
-        words = (self.settings.data_folder, str(self._folder / MAIN), *LIMITS)
+        words = (self.program, self.settings.data_folder, str(self._folder / MAIN), *LIMITS)
         end = await self.run("/bin/sh", "-c", READ_SETTINGS, "sh", *words)
         if end.exit_code != 0:
             return needed, {}  # the configuration is wrong, and the start will say why
@@ -235,7 +248,7 @@ class Server:
         limit_ms: int = CALL_LIMIT_MS,
     ) -> CallEnd:
         """Run a program of PostgreSQL, or the one at an absolute path, until it ends."""
-        words = (str(PROGRAMS / program), *arguments)
+        words = (str(self._programs() / program), *arguments)
         variables = {"LC_ALL": "C", **(environment or {})}
         return await self._call(
             Program(arguments=words, environment=variables, user=self.settings.user, uses_cluster=False), limit_ms
@@ -282,7 +295,7 @@ class Server:
                     await self._ended.wait()
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
-                    await self.run("/bin/sh", "-c", END_SILENT_CLIENTS, "sh", f"{self._socket}.lock")
+                    await self.run("/bin/sh", "-c", END_SILENT_CLIENTS, "sh", f"{self._socket}.lock", self.program)
 
     async def kill(self) -> None:
         """Kill the server, and all programs that were started here."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import secrets
+import shutil
 from collections.abc import Iterator, Mapping
 from typing import ClassVar, Final, NoReturn
 
@@ -37,8 +38,9 @@ class Redis(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has Redis and its user."""
-        return check_program("type", "redis-server", self.read_settings(Settings).user)
+        """Check if this node has Redis or Valkey, and its user."""
+        program = next(filter(shutil.which, ("redis-server", "valkey-server")), "redis-server")
+        return check_program("type", program, self.read_settings(Settings).user)
 
     @override
     async def open(self) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress, within
+from quorate.resources.packages import install_step
 from quorate.resources.redis.access import CLUSTER_USER, REPLICA_USER, REPLICATION, KeyFiles, password_rules, user_lines
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.state import DETAILS, READ, RedisState, lost_state, read_state
@@ -53,7 +54,9 @@ done"""
 
 No complete command ends with a zero, and Redis itself drops a last command that is not complete.
 """
-PREPARE: Final = f"""redis-cli --tls --version >/dev/null; [ $? != 1 ] || exit {NO_TLS}
+NAME: Final = "$(command -v redis-server >/dev/null && echo redis || echo valkey)"
+"""The beginning of the names of the programs. Valkey is a fork of Redis, which some distributions have instead."""
+PREPARE: Final = f"""{NAME}-cli --tls --version >/dev/null; [ $? != 1 ] || exit {NO_TLS}
 mkdir -p -m 700 "$1" && cd "$1" || exit
 if [ ! -e appendonlydir ]; then
   if [ -n "$(ls -A -I {SECURED})" ]; then exit {FOREIGN_FILES}; fi
@@ -61,11 +64,11 @@ if [ ! -e appendonlydir ]; then
 fi
 {CUT_ZEROS}
 [ -e {SECURED} ] || exit {NOT_SECURED}"""
-START: Final = """cd "$1" || exit
-printf '%s\\n' "$CONFIGURATION" | redis-server - 2>&1 | sed -uE "$2" &"""
+START: Final = f"""cd "$1" || exit
+printf '%s\\n' "$CONFIGURATION" | {NAME}-server - 2>&1 | sed -uE "$2" &"""
 DROPPED: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
 """Removes messages that the server repeats every second while it follows nobody."""
-SEND: Final = 'cd "$1" && shift && printf %s "$LAST_WORD" | redis-cli -e "$@"'
+SEND: Final = f'cd "$1" && shift && printf %s "$LAST_WORD" | {NAME}-cli -e "$@"'
 """Runs the client. With `-x`, it reads the last word of the command from its input, which other users cannot see."""
 
 
@@ -154,8 +157,8 @@ class Server:
         end = await self._call(("/bin/sh", "-c", PREPARE, "sh", self.settings.data_folder))
         if end.exit_code == NO_TLS:
             raise CannotComeOnlineHere(
-                "Redis on this node was built without TLS, which its replicas need; install the Debian package "
-                "redis-server, or build Redis with BUILD_TLS=yes"
+                "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "
+                + install_step("redis-server")
             )
         if end.exit_code == FOREIGN_FILES:
             folder = self.settings.data_folder

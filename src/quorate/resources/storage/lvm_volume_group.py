@@ -17,6 +17,7 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass
+from quorate.resources.packages import install_step
 from quorate.resources.single_calls import call_alone
 from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
@@ -243,7 +244,7 @@ class LvmVolumeGroup(ResourceType):
     async def _read(self, group: str) -> _Report:
         end = await self._call(*REPORT, group)
         if end.exit_code == PROGRAM_MISSING:
-            raise CannotComeOnlineHere("the program lvm is missing on this node; install the Debian package lvm2")
+            raise CannotComeOnlineHere(f"the program lvm is missing on this node: {install_step('lvm2')}")
         if end.exit_code:
             raise MissingForNow(
                 f"this node cannot read the volume group {group}. To see the reason, run: vgs --foreign {group}"

@@ -93,7 +93,7 @@ class NfsShare(SharedFolder):
     """A resource that consists of one NFS server with one folder."""
 
     manifest: ClassVar[Manifest] = MANIFEST
-    package = "nfs-ganesha, and nfs-ganesha-vfs"
+    packages: ClassVar[tuple[str, ...]] = ("nfs-ganesha", "nfs-ganesha-vfs")
     messages = (
         "/DBUS|rados|krb5|realm|hostname|register NFS/d; "
         "s/^.* :(WARN|MAJ|CRIT|FATAL) ://p; s/^.*:(NFS Server Now)/\\1/p"

@@ -102,7 +102,7 @@ class SambaShare(SharedFolder):
     """A resource that consists of one SMB server with one folder."""
 
     manifest: ClassVar[Manifest] = MANIFEST
-    package = "samba"
+    packages: ClassVar[tuple[str, ...]] = ("samba",)
     messages = "/^Copyright|^smbd version/d; p"
     preparation = ADD_USERS
     question = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION

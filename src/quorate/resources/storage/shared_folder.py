@@ -24,6 +24,7 @@ from quorate.files.mounts import mount_of
 from quorate.files.paths import locate_file, write_file
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
+from quorate.resources.packages import install_step
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
@@ -77,8 +78,8 @@ ADDRESS: Final = PropertyDefinition(
 class SharedFolder(SandboxedService):
     """A resource that consists of one server for one folder."""
 
-    package: ClassVar[str]
-    """The Debian package of the server."""
+    packages: ClassVar[tuple[str, ...]]
+    """The packages of the server."""
     messages: ClassVar[str]
     """The commands of `sed` that select the server's messages for the cluster log."""
     question: ClassVar[bytes]
@@ -118,7 +119,7 @@ class SharedFolder(SandboxedService):
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         if end.exit_code == PROGRAM_MISSING:
-            missing = f"the program {command[0]} is missing on this node; install the Debian package {self.package}"
+            missing = f"the program {command[0]} is missing on this node: {install_step(*self.packages)}"
             raise CannotComeOnlineHere(missing)
         if end.exit_code != 0:
             raise ResourceFailed(f"the server was not started: {end.text}")

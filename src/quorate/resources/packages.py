@@ -1,0 +1,28 @@
+"""Name a missing package as the distribution of this node does."""
+
+from __future__ import annotations
+
+import platform
+from collections.abc import Mapping
+from typing import Final
+
+ON_RHEL: Final = {
+    "bind9-dnsutils": "bind-utils",
+    "libvirt-clients": "libvirt-client",
+    "redis-server": "valkey",
+}
+"""The packages that have another name on RHEL and Fedora than on Debian and Ubuntu."""
+
+
+def install_step(*packages: str, system: Mapping[str, str] | None = None) -> str:
+    """Return how to install packages, which are named as on Debian. `system` replaces the content of os-release(5)."""
+    try:
+        system = platform.freedesktop_os_release() if system is None else system
+    except OSError:
+        system = {}
+    family = f"{system.get('ID', '')} {system.get('ID_LIKE', '')}".split()
+    if "debian" in family:
+        return f"apt install {' '.join(packages)}"
+    if "fedora" in family or "rhel" in family:
+        return f"dnf install {' '.join(ON_RHEL.get(name, name) for name in packages)}"
+    return f"install what Debian calls {' and '.join(packages)}"

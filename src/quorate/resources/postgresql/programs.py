@@ -1,0 +1,57 @@
+"""Find the programs of PostgreSQL on this node. Distributions put each major version into a folder of its own."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Final
+
+from quorate.resources.postgresql.manifest import Settings
+
+VERSIONS: Final = ("15", "16", "17", "18")
+"""The major versions whose log and control file the type can read, the oldest first."""
+FOLDERS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
+"""The folders of Debian and Ubuntu, of PGDG's packages for RHEL, of a build from the source, and of RHEL itself."""
+
+
+class NoPrograms(Exception):
+    """This node has no programs that can use the data. The text says what to do."""
+
+
+def find_programs(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
+    """Return the folder with the programs for data of this version. Without data, return that of the newest version.
+
+    The data choose the version, so the installation of a newer one changes nothing. Raises NoPrograms.
+    """
+    folders = [Path(settings.program_folder)] if settings.program_folder else _usual_folders(root)
+    installed = {_version_in(folder): folder for folder in reversed(folders)}
+    wanted = (data_version,) if data_version else reversed(VERSIONS)
+    for version in wanted:
+        if version in VERSIONS and version in installed:
+            return installed[version]
+    where, supported = settings.program_folder or "this node", f"PostgreSQL {VERSIONS[0]} to {VERSIONS[-1]}"
+    if not data_version:
+        raise NoPrograms(f"{where} has none of {supported}; install it, or set program_folder")
+    has = f"{settings.data_folder} has data of PostgreSQL {data_version}"
+    if data_version in VERSIONS:
+        raise NoPrograms(f"{has}, but {where} does not have this version; install it, or set program_folder")
+    raise NoPrograms(
+        f"{has}, but this type needs {supported}; upgrade them with pg_upgrade, or set another data_folder"
+    )
+
+
+def _usual_folders(root: Path) -> list[Path]:
+    return [folder for pattern in FOLDERS for folder in sorted(root.glob(pattern))]
+
+
+def _version_in(folder: Path) -> str:
+    """Return the major version of the server in a folder, or an empty text. Root runs no program to find it."""
+    small = folder / "pg_controldata"
+    try:
+        if not ((folder / "postgres").exists() and small.is_file()):
+            return ""
+        with small.open("rb") as file:
+            found = re.search(rb"pg_controldata \(PostgreSQL\) (\d+)", file.read(1 << 22))
+    except OSError:
+        return ""
+    return found[1].decode() if found else ""

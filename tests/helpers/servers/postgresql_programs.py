@@ -1,0 +1,13 @@
+"""The PostgreSQL that a new database gets on this machine."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from quorate.resources.postgresql.manifest import MANIFEST, Settings
+from quorate.resources.postgresql.programs import find_programs
+
+DEFAULTS: Final = msgspec.convert({one.name: one.default for one in MANIFEST.properties}, Settings)
+PROGRAMS: Final = find_programs(DEFAULTS, "")

@@ -1,0 +1,66 @@
+"""Types find their programs where each distribution puts them, and name missing packages in its words."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import msgspec
+import pytest
+from servers.postgresql_programs import DEFAULTS
+
+from quorate.resources.packages import install_step
+from quorate.resources.postgresql.programs import NoPrograms, find_programs
+
+SOURCE = Path(__file__).parents[2] / "src"
+
+
+def install(folder: Path, version: str) -> Path:
+    folder.mkdir(parents=True)
+    (folder / "postgres").touch()
+    (folder / "pg_controldata").write_bytes(b"\x7fELF\0pg_controldata (PostgreSQL) %s.2\0" % version.encode())
+    return folder
+
+
+def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newest(tmp_path: Path) -> None:
+    debian = install(tmp_path / "usr/lib/postgresql/15/bin", "15")
+    pgdg, rhel = install(tmp_path / "usr/pgsql-17/bin", "17"), install(tmp_path / "usr/bin", "16")
+    install(tmp_path / "usr/lib/postgresql/19/bin", "19")
+    assert [find_programs(DEFAULTS, version, tmp_path) for version in ("15", "16", "17", "")] == [
+        debian,
+        rhel,
+        pgdg,
+        pgdg,
+    ]
+    with pytest.raises(NoPrograms, match="data of PostgreSQL 18, but this node does not have this version"):
+        find_programs(DEFAULTS, "18", tmp_path)
+    with pytest.raises(NoPrograms, match="data of PostgreSQL 19, but this type needs PostgreSQL 15 to 18"):
+        find_programs(DEFAULTS, "19", tmp_path)
+
+
+def test_named_folder_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
+    install(tmp_path / "usr/bin", "15")
+    settings = msgspec.structs.replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
+    with pytest.raises(NoPrograms, match="opt/bin has none of PostgreSQL 15 to 18"):
+        find_programs(settings, "", tmp_path)
+    install(own, "18")
+    assert find_programs(settings, "", tmp_path) == own
+    with pytest.raises(NoPrograms, match="opt/bin does not have this version"):
+        find_programs(settings, "15", tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("system", "step"),
+    [
+        ({"ID": "ubuntu", "ID_LIKE": "debian"}, "apt install bind9-dnsutils lvm2"),
+        ({"ID": "rocky", "ID_LIKE": "rhel centos fedora"}, "dnf install bind-utils lvm2"),
+        ({"ID": "arch"}, "install what Debian calls bind9-dnsutils and lvm2"),
+    ],
+)
+def test_missing_package_has_the_name_of_the_distribution(system: dict[str, str], step: str) -> None:
+    assert install_step("bind9-dnsutils", "lvm2", system=system) == step
+
+
+def test_no_code_names_a_package_a_library_or_a_folder_of_one_release_of_debian() -> None:
+    fact = re.compile(r"[Ii]nstall the Debian package|\.so\.\d+\"|postgresql/\d|python3\.\d")
+    assert [f"{path}: {found[0]}" for path in SOURCE.rglob("*.py") if (found := fact.search(path.read_text()))] == []
