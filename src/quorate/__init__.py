@@ -1,1 +1,8 @@
 """Quorate: a failover cluster for Linux that explains itself."""
+
+import os
+
+if not hasattr(os, "pidfd_open"):
+    from quorate.missing_calls import add_missing_calls
+
+    add_missing_calls()

@@ -25,7 +25,7 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 def packages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     """Two packages by their versions."""
     folder = tmp_path_factory.mktemp("packages")
-    return {version: build_package(folder, version) for version in (FORMER, NEWER)}
+    return {version: build_package(folder, version, "--local") for version in (FORMER, NEWER)}
 
 
 @pytest.fixture(scope="module")

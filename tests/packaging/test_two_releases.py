@@ -1,4 +1,4 @@
-"""Nodes with an earlier release and with this one form a cluster, and use this release one after the other."""
+"""Nodes with an earlier release go on with the real package of this one, one after the other and in place."""
 
 from __future__ import annotations
 
@@ -7,16 +7,17 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from real_nodes.built_packages import ROOT, build_package, execute, install
+from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
+from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
 
-FORMER_COMMIT = "220d8501d56e006419ddb2b6f4a85bbaf6bc582a"
-"""The last commit before a node could continue with another release."""
+FORMER_COMMIT = "7bee3c97f6a12981dd3d9f521e11b30e01fd1771"
+"""A commit whose package uses the Python and the etcd of the distribution."""
 FORMER, NEWER = "0.1", "0.2"
 LIMIT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
@@ -31,11 +32,11 @@ def former_sources(folder: Path) -> Path:
     return folder
 
 
-def versions(lab: Lab, asked: int) -> dict[str, str]:
+def versions(lab: Lab, asked: int, of: str = "version") -> dict[str, str]:
     """Return the version of each node that is up, as one node reports them. Return nothing if it does not answer."""
     output = execute(lab, asked, "quorate node list --json || echo '{}'")
     nodes = json.loads(output).get("nodes", ()) if output.startswith("{") else ()
-    return {node["name"]: node["version"] for node in nodes if node["state"] == "up"}
+    return {node["name"]: node[of] for node in nodes if node["state"] == "up"}
 
 
 def move_to_each(lab: Lab, asked: int) -> None:
@@ -46,7 +47,7 @@ def move_to_each(lab: Lab, asked: int) -> None:
 
 
 def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path) -> None:
-    former = build_package(tmp_path, FORMER, former_sources(tmp_path / "former"))
+    former = build_package(tmp_path, FORMER, sources=former_sources(tmp_path / "former"))
     newer = build_package(tmp_path, NEWER)
     with with_systemd("releases", 3) as lab:
         for number in (1, 2, 3):
@@ -56,11 +57,15 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
         execute(lab, 1, "quorate group start app --wait")
         for number in (3, 2, 1):
             install(lab, number, newer)
-            execute(lab, number % 3 + 1, f"quorate node restart node{number} --wait")
-            until("all nodes are up", lambda: len(versions(lab, 1)) == 3, LIMIT_S)
+            execute(lab, 1, f"quorate group move app --to node{number} --wait")
+            program = execute(lab, number, "pgrep -x sleep")
+            execute(lab, number, "quorate node upgrade --wait")
+            assert execute(lab, number, "pgrep -x sleep") == program, "the program runs on"
+            assert versions(lab, number)[f"node{number}"] == NEWER
             for asked in (1, 3):
                 move_to_each(lab, asked)
-        for number in (1, 2, 3):
-            execute(lab, 1, f"quorate node upgrade node{number} --wait")
+        bundled = version_of(bundled_etcd())
+        until("all members run the bundled etcd", lambda: {*versions(lab, 1, "etcd").values()} == {bundled}, LIMIT_S)
+        execute(lab, 1, "quorate node restart node2 --wait")
         move_to_each(lab, 2)
         assert "error" not in execute(lab, 1, "quorate status")

@@ -176,7 +176,7 @@ class Services(Demo):
         lab = self.scenario.lab
         self.say("three machines with systemd have started; building the Debian package")
         shared = lab.folder / SHARED_FOLDER
-        built = subprocess.run((SOURCE / "packaging/build",), capture_output=True, text=True, check=False)
+        built = subprocess.run((SOURCE / "packaging/build", "--local"), capture_output=True, text=True, check=False)
         if built.returncode:
             raise LabError("lab_program_failed", command="packaging/build", problem=backends.error_text(built))
         (shared / "quorate.deb").write_bytes((SOURCE / built.stdout.strip()).read_bytes())

@@ -2,7 +2,7 @@
 
 The machine sees the files of this computer below the files on its disk (`lab.machine_disk`, with an overlay). So all
 programs of this computer exist on the machine, too. The machine can change and install everything without any effect on
-this computer.
+this computer. If QUORATE_LAB_SYSTEM names a folder with another Linux, the machine sees that instead, without Quorate.
 
 The machine must not change the kernel of this computer. Therefore it can write only the network settings in /proc/sys,
 and nothing in /sys except its own control groups. A new machine has no services of this computer, only those that
@@ -26,6 +26,7 @@ from quorate.lab import machine_disk
 from quorate.lab.plan import SHARED_FOLDER, SHARED_POINT
 
 SYSTEMD: Final = "/lib/systemd/systemd"
+SYSTEM_ENVIRONMENT: Final = "QUORATE_LAB_SYSTEM"
 UNIT: Final = "quorate.service"
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 BOOT_CHECK_INTERVAL_S: Final = 0.05
@@ -47,9 +48,10 @@ def make_root(machine: str, folder: Path) -> Path:
     new = not (disk / "files").exists()
     for made in (root, disk / "files", disk / "work"):
         made.mkdir(exist_ok=True)
-    _mount("-t", "overlay", "-o", f"lowerdir=/,upperdir={disk}/files,workdir={disk}/work", "overlay", str(root))
+    system = os.environ.get(SYSTEM_ENVIRONMENT) or "/"
+    _mount("-t", "overlay", "-o", f"lowerdir={system},upperdir={disk}/files,workdir={disk}/work", "overlay", str(root))
     if new:
-        _install(machine, root)
+        _install(machine, root, with_quorate=system == "/")
         machine_disk.sync()
     _mount_kernel_files(root)
     for path, place in ((folder.parent / SHARED_FOLDER, SHARED_POINT), (folder.parent / "administrator", "")):
@@ -93,8 +95,8 @@ def wait_for_boot(command: list[str], limit_s: float) -> str:
     return f"systemd has not started all units within {limit_s:.0f} s (its last answer: {answer})"
 
 
-def _install(machine: str, root: Path) -> None:
-    """Make the files of this computer those of a new machine, on which this release of Quorate is installed."""
+def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
+    """Make the files of a system those of a new machine. `with_quorate` installs this release from its source."""
     for path in (*root.glob("etc/systemd/system/*.wants"), *root.glob("etc/systemd/system/*.requires")):
         shutil.rmtree(path)
     for service in root.glob("etc/rc?.d/S*"):
@@ -111,7 +113,7 @@ def _install(machine: str, root: Path) -> None:
         path.unlink(missing_ok=True)
         path.symlink_to("/dev/null")
     packaged, unit = root / "usr/lib/systemd/system" / UNIT, _SOURCE / "packaging/systemd" / UNIT
-    if unit.exists():  # this release runs from its source, so no package has installed it
+    if with_quorate and unit.exists():  # this release runs from its source, so no package has installed it
         shutil.copyfile(unit, packaged)
         program = root / "usr/bin/quorate"
         program.unlink(missing_ok=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 from pathlib import Path
 
 from quorate.lab import backends
@@ -12,12 +13,21 @@ ROOT = Path(__file__).parents[3]
 LIMIT_S = 300.0
 
 
-def build_package(folder: Path, version: str, sources: Path = ROOT) -> Path:
+def build_package(folder: Path, version: str, *options: str, sources: Path = ROOT) -> Path:
     """Build a package of this version in the folder, and return its path."""
-    words = (str(sources / "packaging/build"), "--to", str(folder), "--version", version)
-    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=LIMIT_S)
+    return Path(output_of(sources / "packaging/build", "--to", folder, "--version", version, *options))
+
+
+def bundled_etcd() -> Path:
+    """Return the etcd that the real package has."""
+    return Path(output_of(sys.executable, ROOT / "packaging/inputs.py", "etcd"))
+
+
+def output_of(*words: str | Path, limit_s: float = 900.0) -> str:
+    """Run a program on this computer, and return its output. Fail if the program fails."""
+    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=limit_s)
     assert done.returncode == 0, done.stdout + done.stderr
-    return Path(done.stdout.strip())
+    return done.stdout.strip()
 
 
 def execute(lab: Lab, number: int, command: str, status: int = 0) -> str:

@@ -1,0 +1,158 @@
+"""Get what the package contains besides Quorate and its libraries: Python and libpq from conda-forge, etcd from Debian.
+
+    python packaging/inputs.py etcd     print the path of the locked etcd, which is downloaded if necessary
+    python packaging/inputs.py renew    lock the newest versions, for the processor of this machine
+
+`locks/ARCHITECTURE.json` names each file with its hash. Debian deletes replaced files after some time: then renew.
+Files of Debian come from the mirror that apt uses, or from QUORATE_DEBIAN_MIRROR. They are kept in build/inputs.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import lzma
+import os
+import platform
+import re
+import subprocess
+import sys
+import tempfile
+import urllib.request
+from functools import cache
+from pathlib import Path
+from typing import Any, Final
+
+HERE: Final = Path(__file__).resolve().parent
+CACHE: Final = HERE.parent / "build/inputs"
+WANTED: Final = ("python=3.13", "libpq")
+SUITE: Final = "testing"
+"""The stable releases of Debian have no etcd from which the step to 3.6 is possible."""
+LIMIT_S: Final = 600
+LOCK: Final = HERE / f"locks/{platform.machine()}.json"
+
+
+def run(*words: str | Path) -> str:
+    """Return the output of a program. End this program with its errors if it fails."""
+    try:
+        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=LIMIT_S)
+    except FileNotFoundError:
+        sys.exit(f"{words[0]} is missing; install it, or build with --local")
+    if done.returncode:
+        sys.exit(f"{' '.join(map(str, words))} has failed:\n{done.stdout[-2000:]}{done.stderr}")
+    return done.stdout
+
+
+def lock() -> dict[str, Any]:
+    """Return the locked inputs for the processor of this machine."""
+    if not LOCK.exists():
+        sys.exit(f"{LOCK} is missing; run: .venv/bin/python packaging/inputs.py renew")
+    found: dict[str, Any] = json.loads(LOCK.read_text())
+    return found
+
+
+@cache
+def _mirror() -> str:
+    if named := os.environ.get("QUORATE_DEBIAN_MIRROR"):
+        return named.rstrip("/") + "/"
+    found = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()
+    return found[0] if found else sys.exit("apt uses no mirror of Debian; name one in QUORATE_DEBIAN_MIRROR")
+
+
+def _download(path: str) -> bytes:
+    try:
+        with urllib.request.urlopen(_mirror() + path, timeout=60) as answer:  # noqa: S310 - the builder's mirror
+            content: bytes = answer.read()
+    except OSError as problem:
+        sys.exit(f"{_mirror()}{path}: {problem}\nif Debian has replaced it: python packaging/inputs.py renew")
+    return content
+
+
+def debian_file(locked: dict[str, str]) -> Path:
+    """Return a locked file of Debian's archive, after a check of its hash."""
+    kept = CACHE / Path(locked["file"]).name
+    if not kept.exists() or hashlib.sha256(kept.read_bytes()).hexdigest() != locked["sha256"]:
+        content = _download(locked["file"])
+        if hashlib.sha256(content).hexdigest() != locked["sha256"]:
+            sys.exit(f"{locked['file']} does not have the locked hash; do not use this mirror")
+        CACHE.mkdir(parents=True, exist_ok=True)
+        (new := kept.with_name(f"{kept.name}.{os.getpid()}")).write_bytes(content)
+        new.rename(kept)
+    return kept
+
+
+def etcd_files() -> Path:
+    """Return the folder with the files of the locked package of etcd."""
+    package = debian_file(lock()["etcd"])
+    folder = package.with_suffix("")
+    if not folder.exists():
+        run("dpkg-deb", "--extract", package, new := folder.with_name(f"{folder.name}.{os.getpid()}"))
+        new.rename(folder)
+    return folder
+
+
+def copyright_of(module: dict[str, str]) -> bytes:
+    """Return the licences of a module of Go that etcd contains."""
+    with tempfile.TemporaryDirectory() as folder:
+        run("dpkg-deb", "--extract", debian_file(module), folder)
+        return next(Path(folder).glob("usr/share/doc/*/copyright")).read_bytes()
+
+
+def _micromamba(prefix: Path, *words: str) -> str:
+    options = ("--root-prefix", str(CACHE / "conda"), "--override-channels", "--channel", "conda-forge")
+    return run("micromamba", "create", "--yes", "--quiet", "--prefix", prefix, *options, *words)
+
+
+def conda_environment(prefix: Path, final_prefix: str) -> list[dict[str, Any]]:
+    """Install the locked packages of conda-forge as they must be in `final_prefix`. Return their records."""
+    locked = lock()["conda"]
+    specs = (f"{one['name']}={one['version']}={one['build']}" for one in locked)
+    _micromamba(prefix, "--relocate-prefix", final_prefix, "--always-copy", "--no-pyc", *specs)
+    records = [json.loads(path.read_text()) for path in sorted(prefix.glob("conda-meta/*.json"))]
+    if {one["sha256"] for one in records} != {one["sha256"] for one in locked}:
+        sys.exit("the packages of conda-forge do not have the locked hashes; do not use this mirror")
+    return records
+
+
+def _packages(suite: str) -> list[dict[str, str]]:
+    """Return the packages of a suite of Debian."""
+    architecture = run("dpkg", "--print-architecture").strip()
+    text = lzma.decompress(_download(f"dists/{suite}/main/binary-{architecture}/Packages.xz")).decode()
+    return [dict(re.findall(r"^(\S+): ?(.*(?:\n .*)*)", part, re.MULTILINE)) for part in text.split("\n\n") if part]
+
+
+def renew() -> dict[str, object]:
+    """Return the lock for the newest inputs."""
+    plan = _micromamba(CACHE / "plan", "--dry-run", "--json", *WANTED)
+    packages = sorted(json.loads(plan)["actions"]["LINK"], key=lambda one: one["name"])
+    listed = _packages(SUITE)
+    etcd = next(one for one in listed if one["Package"] == "etcd-server")
+    by_size = [
+        one for suite in (listed, _packages("stable")) for one in sorted(suite, key=lambda one: -int(one["Size"]))
+    ]
+    smallest = {one.get("Source", one["Package"]).split()[0]: one for one in by_size}
+    # Each package of a source has its licences. They rarely change, and the files of the stable suite stay longer.
+    modules = [
+        {"name": name, "version": version, "file": smallest[name]["Filename"], "sha256": smallest[name]["SHA256"]}
+        for name, version in re.findall(r"(\S+) \(= (\S+)\)", etcd["Static-Built-Using"])
+    ]
+    return {
+        "conda": [{key: one[key] for key in ("name", "version", "build", "sha256")} for one in packages],
+        "etcd": {"version": etcd["Version"], "file": etcd["Filename"], "sha256": etcd["SHA256"]},
+        "modules_of_etcd": modules,
+    }
+
+
+def main() -> None:
+    """Do what the command line says."""
+    match sys.argv[1:]:
+        case ["etcd"]:
+            sys.stdout.write(f"{etcd_files() / 'usr/bin/etcd'}\n")
+        case ["renew"]:
+            LOCK.write_text(json.dumps(renew(), indent=1) + "\n")
+        case _:
+            sys.exit(__doc__)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,177 @@
+"""Make the part of the package that is not Quorate: Python, the libraries and etcd, with their licences.
+
+    python packaging/runtime.py FOLDER [--local] [--etcd FILE]
+
+With `--local`, Python and etcd are those of this machine, and nothing is downloaded. `FOLDER/components.json` lists
+everything that the folder contains, in the format CycloneDX.
+"""
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import json
+import os
+import platform
+import re
+import shutil
+import sys
+import sysconfig
+import tempfile
+from importlib import metadata
+from pathlib import Path
+from typing import Any, Final
+
+import inputs
+from inputs import run
+from libraries import copy_libraries
+
+from quorate.adapters.etcd.program import find_binary
+from quorate.model.etcd_versions import LAST_STEPS, dotted, numbers
+from quorate.node.etcd.release_check import check_version, parse_version
+
+FINAL: Final = "/usr/lib/quorate/package"
+"""Where OpenSSL and Python look for their settings. Only root can write there."""
+REQUIREMENTS: Final = inputs.HERE.parent / "requirements/runtime.txt"
+UNUSED: Final = (
+    *("__pycache__", "site-packages", "dist-packages", "sitecustomize.py", "EXTERNALLY-MANAGED", "config-*"),
+    *("test", "idlelib", "tkinter", "turtle*", "ensurepip", "venv", "pydoc_data", "lib2to3", "distutils", "dbm"),
+    *("readline.*so", "_tkinter.*", "_curses*", "curses", "_test*", "_ctypes_test.*", "_xx*", "xx*", "_*dbm.*"),
+    *("sqlite3", "_sqlite3.*", "*.orig"),
+)
+"""Parts of the standard library that no node needs. Without readline, the package has no code under the GPL."""
+LINKS: Final = {
+    "ssl/certs": "/etc/ssl/certs",  # Debian and Ubuntu
+    "ssl/cert.pem": "/etc/pki/tls/cert.pem",  # RHEL
+    "share/zoneinfo": "/usr/share/zoneinfo",
+}
+"""Authorities and time zones are those of the machine, which its distribution keeps up to date."""
+Component = dict[str, object]
+
+
+def component(name: str, version: str, url: str = "", licence: str = "", digest: str = "") -> Component:
+    """Return an entry of the list of components. `url` is a package URL."""
+    more = {
+        "purl": url,
+        "licenses": [{"license": {"name": licence}}] if licence else None,
+        "hashes": [{"alg": "SHA-256", "content": digest}] if digest else None,
+    }
+    return {"type": "library", "name": name, "version": version, **{key: one for key, one in more.items() if one}}
+
+
+def copy_python(program: Path, library: Path, folder: Path) -> None:
+    """Copy a Python and its standard library. It finds this library by its own place."""
+    (folder / "bin").mkdir(parents=True)
+    shutil.copy(program, folder / "bin/python")
+    shutil.copytree(library, folder / "lib" / library.name, ignore=shutil.ignore_patterns(*UNUSED))
+    for script in (folder / "lib").rglob("*.py"):
+        script.chmod(0o644)
+
+
+def add_conda(folder: Path, prefix: Path) -> list[Component]:
+    """Add Python and libpq of conda-forge, and only those libraries which they load."""
+    records = inputs.conda_environment(prefix, FINAL)
+    (library,) = (one for one in prefix.glob("lib/python3.*") if not one.is_symlink() and (one / "os.py").exists())
+    copy_python(prefix / "bin/python", library, folder)
+    shutil.copy(prefix / "lib/libpq.so.5", folder / "lib")
+    used = {f"bin/{library.name}", "lib/libpq.so.5"}
+    programs = [folder / "bin/python", *(folder / "lib").rglob("*.so*")]
+    for program in programs:  # the list grows
+        for name in re.findall(r"\(NEEDED\).*\[(.*)\]", run("readelf", "--dynamic", program)):
+            # The machine's own libgcc is newer than these programs need, and the C library loads it, too.
+            if f"lib/{name}" not in used and (prefix / "lib" / name).exists() and not name.startswith("libgcc_s"):
+                used.add(f"lib/{name}")
+                programs.append(Path(shutil.copy(prefix / "lib" / name, folder / "lib")))
+    run("strip", "--strip-unneeded", *programs)
+    for program in programs[1:]:
+        program.chmod(0o644)
+    for link, target in LINKS.items():
+        (folder / link).parent.mkdir(exist_ok=True)
+        (folder / link).symlink_to(target)
+    return [_with_licence(folder, record) for record in records if used & {*record["files"]}]
+
+
+def _with_licence(folder: Path, record: dict[str, Any]) -> Component:
+    name, version = record["name"], record["version"]
+    shutil.copytree(Path(record["extracted_package_dir"]) / "info/licenses", folder / "licences" / name)
+    url = f"pkg:conda/{name}@{version}?build={record['build']}&channel=conda-forge&subdir={record['subdir']}"
+    return component(name, version, url, record["license"], record["sha256"])
+
+
+def add_etcd(folder: Path, program: Path, *, is_local: bool) -> Component:
+    """Add an etcd. End this program if nodes would refuse it, or could never go on to the next series."""
+    version = parse_version(run(program, "--version"))
+    least = LAST_STEPS[3, 5]
+    if why := check_version(version) or (not is_local and numbers(version) < least and f"{version} is too old"):
+        sys.exit(f"{program} cannot be used: {why}; the package needs etcd {dotted(least)} or later")
+    shutil.copy(program, folder / "bin/etcd")
+    digest = hashlib.sha256(program.read_bytes()).hexdigest()
+    return component("etcd", version, f"pkg:golang/go.etcd.io/etcd/v3@v{version}", "Apache-2.0", digest)
+
+
+def add_licences_of_etcd(folder: Path) -> list[Component]:
+    """Add the licences of Debian's etcd, and of the modules of Go that it contains."""
+    (licences := folder / "licences/etcd").mkdir()
+    shutil.copy(inputs.etcd_files() / "usr/share/doc/etcd-server/copyright", licences / "etcd")
+    modules = inputs.lock()["modules_of_etcd"]
+    for module in modules:
+        (licences / module["name"]).write_bytes(inputs.copyright_of(module))
+    # These files refer to the texts of common licences, which only Debian has in this folder.
+    for name in ("Apache-2.0", "MPL-2.0"):
+        shutil.copy(Path("/usr/share/common-licenses") / name, licences)
+    return [component(one["name"], one["version"], f"pkg:deb/debian/{one['name']}@{one['version']}") for one in modules]
+
+
+def add_libraries(folder: Path, *, is_local: bool) -> list[Component]:
+    """Add the locked libraries. Those of a real package need at most glibc 2.34."""
+    question = "import site, sys; print(site.getsitepackages()[-1], '%d.%d' % sys.version_info[:2])"
+    target, python = run(folder / "bin/python", "-IB", "-c", question).rsplit(maxsplit=1)
+    if is_local:
+        copy_libraries(REQUIREMENTS.read_text(), Path(target))
+    else:
+        systems = ("manylinux2014", *(f"manylinux_2_{glibc}" for glibc in range(17, 35)))
+        run(
+            *(sys.executable, "-m", "pip", "install", "--quiet", "--require-hashes", "--no-deps", "--no-compile"),
+            *("--only-binary=:all:", f"--python-version={python}", f"--target={target}", "-r", REQUIREMENTS),
+            *(f"--platform={system}_{platform.machine()}" for system in systems),
+        )
+        shutil.rmtree(Path(target) / "bin")
+        for record in Path(target).glob("*.dist-info/RECORD"):  # the hashes of the commands depend on this machine
+            record.write_text(re.sub(r"^(\.\./)+bin/.*\n", "", record.read_text(), flags=re.MULTILINE))
+    found = sorted(metadata.distributions(path=[target]), key=lambda one: one.name.lower())
+    return [
+        component(one.name, one.version, f"pkg:pypi/{one.name.lower()}@{one.version}", _licence(one)) for one in found
+    ]
+
+
+def _licence(library: metadata.Distribution) -> str:
+    named = library.metadata.get_all("License-Expression") or library.metadata.get_all("License") or [""]
+    return str(named[0]) if "\n" not in named[0] else ""
+
+
+def main() -> None:
+    """Make the folder."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("--local", action="store_true")
+    parser.add_argument("--etcd", type=Path)
+    options = parser.parse_args()
+    folder, is_local = options.folder.resolve(), options.local
+    if is_local:
+        copy_python(Path(sys.executable).resolve(), Path(sysconfig.get_path("stdlib")), folder)
+        found = [component("python", platform.python_version())]
+    else:
+        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
+            found = add_conda(folder, Path(work) / "conda")
+    if options.etcd or is_local:
+        found.append(add_etcd(folder, options.etcd or find_binary(os.environ), is_local=is_local))
+    else:
+        found += [add_etcd(folder, inputs.etcd_files() / "usr/bin/etcd", is_local=False), *add_licences_of_etcd(folder)]
+    found += add_libraries(folder, is_local=is_local)
+    about = {"component": {"type": "application", "name": "quorate", "version": "@VERSION@"}}
+    listed = {"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "metadata": about, "components": found}
+    (folder / "components.json").write_text(json.dumps(listed, indent=1) + "\n")
+
+
+if __name__ == "__main__":
+    main()
