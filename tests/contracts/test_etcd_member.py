@@ -27,13 +27,24 @@ SETTINGS = MemberSettings(
 )
 
 
-def flags(settings: MemberSettings) -> dict[str, str]:
-    return dict(flag.removeprefix("--").split("=", 1) for flag in argv(settings)[1:])
+def flags(settings: MemberSettings, version: str = "3.4.23") -> dict[str, str]:
+    return dict(flag.removeprefix("--").split("=", 1) for flag in argv(settings, BUNDLED_BINARY, version)[1:])
+
+
+def test_etcd_without_experimental_flags_gets_their_new_names() -> None:
+    settings = replace(SETTINGS, peers_from_anywhere=True)
+    old, new = flags(settings, "3.6.14"), flags(settings, "3.7.0")
+    assert old == flags(settings) == flags(settings, "")
+    assert all(flag.startswith("experimental-") for flag in old.keys() - new.keys())
+    assert {flag: new[flag] for flag in new.keys() - old.keys()} == {
+        "feature-gates": "InitialCorruptCheck=true",
+        "watch-progress-notify-interval": "400ms",
+        "peer-skip-client-san-verification": "true",
+    }
 
 
 def test_member_addresses_become_https_urls_only_with_certificates() -> None:
     plain = flags(SETTINGS)
-    assert argv(SETTINGS)[0] == str(BUNDLED_BINARY)
     assert plain["listen-client-urls"] == "http://[fd00::1]:7402"
     assert plain["initial-cluster"] == "n1=http://[fd00::1]:7403,n2=http://[fd00::2]:7403"
     assert not any("cert" in flag for flag in plain)
@@ -64,5 +75,5 @@ def test_configured_etcd_binary_is_preferred_and_a_missing_one_is_reported(tmp_p
     path = {"PATH": str(tmp_path)}
     assert find_binary(path) == tmp_path / "etcd"
     assert find_binary({**path, BINARY_ENVIRONMENT: str(tmp_path / "other")}) == tmp_path / "other"
-    with pytest.raises(EtcdMissing, match="install the package etcd-server"):
+    with pytest.raises(EtcdMissing, match="install etcd"):
         find_binary({**path, BINARY_ENVIRONMENT: str(tmp_path / "none")})

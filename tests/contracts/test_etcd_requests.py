@@ -306,7 +306,7 @@ async def test_member_proves_its_address_and_new_keys_close_old_connections(tmp_
         async with asyncio.timeout(PATIENCE_S), EtcdClient([url], tls=client_context(tls)) as etcd_client:
             with pytest.raises(NotSent, match="certificate"):
                 await etcd_client.status(url.replace("127.0.0.1", "localhost"))
-            assert "etcd_server_has_leader 1" in await etcd_client.metrics(url)
+            assert "etcd_server_has_leader 1" in await etcd_client.page(url, "/metrics")
             async with aclosing(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S)) as messages:
                 assert (await anext(messages)).created
                 await etcd_client.use_tls(client_context(tls))

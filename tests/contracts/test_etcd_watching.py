@@ -29,7 +29,7 @@ def events(*revisions: int, header: int = 99, fragment: bool = False) -> WatchRe
 
 def test_watch_starts_again_one_revision_earlier_if_it_has_missed_changes() -> None:
     watch = watch_state()
-    assert watch.start_request().start_revision == 11
+    assert watch.start_request().start_revision == 0
     assert watch.receive(created(10)) is None
     with pytest.raises(WatchBroken) as broken:
         watch.receive(created(12))
@@ -61,7 +61,7 @@ def test_watch_ignores_repeated_events_and_old_progress_messages() -> None:
 def test_fragments_become_one_batch_and_are_dropped_if_the_stream_breaks() -> None:
     watch = watch_state()
     assert watch.receive(events(11, 12, fragment=True)) is None
-    assert watch.start_request().start_revision == 11
+    assert watch.start_request().start_revision == 0
     assert watch.receive(events(11, 12, fragment=True)) is None
     batch = watch.receive(events(12, 13))
     assert batch is not None

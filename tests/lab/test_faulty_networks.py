@@ -17,7 +17,6 @@ from real_nodes.cable import hear_announcements
 from real_nodes.made_labs import seen_from_here, state_folder
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.adapters.backup_files import read_backup
 from quorate.adapters.etcd.log_end import read_log_end
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
@@ -373,7 +372,7 @@ def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str)
 def copied_values(cluster: Cluster, node: str) -> str:
     """Return the content of the local copy of the database. A node writes it some seconds after a change."""
     copy = state(cluster, node) / "copy.tar"
-    return str(read_archive(read_backup(copy), str(copy))) if copy.exists() else ""
+    return str(read_archive(copy.read_bytes(), str(copy))) if copy.exists() else ""
 
 
 def former_members(cluster: Cluster, node: str) -> set[str]:

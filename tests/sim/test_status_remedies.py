@@ -79,7 +79,7 @@ def test_nodes_that_have_just_started_choose_a_coordinator_by_themselves() -> No
     look = three_nodes(WIDE)
     while len(look.view.authority.joins) < 3:
         look.world.run(look.world.now + 0.005)
-    assert look.remedies()["no_coordinator"].startswith("wait some seconds: the nodes choose a coordinator")
+    assert look.remedies()["no_coordinator"].startswith("wait up to 30 s: the nodes choose a coordinator")
     look.world.run(look.world.now + 5.0)
     assert look.remedies() == {}
 

@@ -19,6 +19,8 @@ RETIRED: Final = {
 }
 """Whole words, also within names: `OldChronicle` and `old_chronicle` contain "chronicle"."""
 REPLACED: Final = {
+    "wait a few seconds": "a limit, and what to do after it",
+    "wait some seconds": "a limit, and what to do after it",
     "continue alone": "go on alone",
     "dead node": "lost node",
     "helper process": "process helper",

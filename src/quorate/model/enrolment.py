@@ -32,6 +32,8 @@ class EnrolmentRequest(Value, frozen=True, kw_only=True):
     release: int = 1
     lowest_release: int = 1
     """The oldest release with which the software of the machine can work."""
+    etcd: str = ""
+    """The version of the machine's etcd; empty if it has none."""
     api_port: int = 7400
     heartbeat_port: int = 7401
     client_port: int = 7402

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value
+from quorate.model.etcd_versions import EtcdReport
 
 VERSION: Final = "0.1.0"
 RELEASE: Final = 3
@@ -35,6 +36,7 @@ class Software(Value, frozen=True, kw_only=True):
     """The id of the last request to upgrade this node that has a result."""
     upgrade_problem: str = ""
     """Why the node kept its version then. Empty if the upgrade succeeded."""
+    etcd: EtcdReport = EtcdReport()
 
 
 OWN_SOFTWARE: Final = Software(version=VERSION, release=RELEASE, lowest_release=LOWEST_RELEASE)

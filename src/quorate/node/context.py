@@ -132,6 +132,11 @@ class NodeContext:
         view = self.view
         return networks_without_heartbeats(view) if view.nodes else self.replica.networks_without_heartbeats
 
+    @property
+    def installed_etcd(self) -> str:
+        """The version of the etcd with which this node starts a member; empty if it is not known yet."""
+        return self.membership.software.etcd.installed
+
     def leads(self) -> bool:
         """Return True if this node acts as coordinator."""
         return self.report is not None and self.membership.leads(self.view.authority, self.report)

@@ -345,6 +345,7 @@ def _node(node: NodeView) -> Page:
         *((f"network {network}", address) for network, address in node.addresses.items()),
         ("fabric address", node.fabric_address),
         ("API port", str(node.api_port)),
+        ("version", (node.version or "-") + (f", with etcd {node.etcd}" if node.etcd else "")),
         *((f"process {name}", str(process)) for name, process in node.processes.items()),
     ]
     return Page((Section(facts=tuple(facts)), *_properties(node.settings)))

@@ -85,6 +85,10 @@ class NodeView(Value, frozen=True, kw_only=True):
 
     `version` and `release` tell what the node runs now or last ran.
     """
+    etcd: str = ""
+    """The version of etcd with which the node's member of the database last ran."""
+    installed_etcd: str = ""
+    """The version with which the member would start now."""
     quarantined_until: str = ""
     """The time when the node's quarantine ends, in UTC, or an empty text if the node is not in quarantine."""
     failures: int = 0

@@ -443,7 +443,7 @@ async def test_status_proposes_how_the_cluster_can_survive_one_more_loss(world: 
 
     third = world.view.nodes[3].record
     await world.put((f"{keys.SPEC_NODE}3", replace(third, votes=0)))
-    assert remedy() == "wait some seconds: node3 will get a vote"
+    assert remedy() == "wait up to a minute: node3 will get a vote; if not, see /var/log/quorate/service.log there"
     await world.put((f"{keys.SPEC_NODE}3", replace(third, votes=0, weight=0)))
     assert remedy().startswith("add a node or a witness")
     await world.put((f"{keys.SPEC_NODE}3", third))

@@ -15,12 +15,13 @@ from quorate.control.queries.quorum import show_quorum
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.enrolment import EnrolmentRequest
+from quorate.model.etcd_versions import EtcdReport
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
 from quorate.model.quorum.witness_host import WitnessRequest
 from quorate.model.shared_keys import KeyChange, KeyFact
-from quorate.model.versions import RELEASE
+from quorate.model.versions import RELEASE, Software
 from quorate.schema.quorum import QuorumRequest
 from quorate.schema.tokens import TokenRequest
 from quorate.wire.join_token import decode_token
@@ -109,6 +110,11 @@ async def test_witness_join_is_refused_with_all_errors_at_once(world: NodeInMemo
     assert {"witness_is_node", "witness_port", "certificate_request_bad", "witness_release_differs"} <= set(codes)
     assert len(codes) >= 5, "and the name"
     assert await refusal(world, asked(await token(world), address="third")) == ["witness_address_form"]
+
+
+async def test_witness_with_an_etcd_that_cannot_read_the_data_is_refused(world: NodeInMemory) -> None:
+    await world.put((keys.fact(1, "software"), Software(etcd=EtcdReport(data="3.5"))))
+    assert await refusal(world, asked(await token(world), etcd="3.4.23")) == ["etcd_step_refused"]
 
 
 async def test_witness_cannot_join_with_a_node_token_nor_a_node_with_a_witness_token(world: NodeInMemory) -> None:

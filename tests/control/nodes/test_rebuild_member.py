@@ -68,7 +68,10 @@ async def test_status_names_the_program_that_uses_the_port_of_a_database_member(
     await report_member(world, 3)
     reported = {problem.code: problem for problem in cluster_status(world).problems}
     assert "store_port_taken" not in reported
-    assert reported["store_no_further_loss"].remedy == "wait some seconds: node3 will get a vote"
+    assert (
+        reported["store_no_further_loss"].remedy
+        == "wait up to a minute: node3 will get a vote; if not, see /var/log/quorate/service.log there"
+    )
 
 
 async def test_member_is_not_rebuilt_while_two_machines_claim_to_be_its_node(world: NodeInMemory) -> None:

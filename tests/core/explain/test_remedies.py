@@ -44,7 +44,9 @@ def test_start_is_proposed_for_a_node_that_is_off() -> None:
 
 
 def test_wait_is_proposed_for_a_node_that_is_about_to_be_admitted() -> None:
-    assert steps(without_third(asks=True, heard=True)) == ("wait some seconds: the cluster will admit node n3",)
+    assert steps(without_third(asks=True, heard=True)) == (
+        "wait up to 10 s: the cluster will admit node n3; if not, see quorate status there",
+    )
 
 
 def test_open_port_is_proposed_for_a_node_whose_heartbeats_are_blocked() -> None:

@@ -49,7 +49,7 @@ def test_start_of_a_node_that_would_vote_is_proposed_before_adding_a_node() -> N
     assert steps_to_survive_voter_loss(voting(1, 1, 0, up=(1, 2)).view, 0.0) == "start node n3 to get another vote"
     assert (
         steps_to_survive_voter_loss(voting(1, 1, 0, up=(1, 2, 3)).view, 0.0)
-        == "wait some seconds: node n3 will get a vote"
+        == "wait up to a minute: node n3 will get a vote; if not, see /var/log/quorate/service.log there"
     )
     assert steps_to_survive_voter_loss(voting(1, 1, up=(1, 2)).view, 0.0).startswith("add a node or a witness")
 
@@ -72,9 +72,9 @@ def test_quorum_check_is_proposed_if_the_quorum_storage_does_not_vote_yet() -> N
 
 def test_another_voter_is_proposed_before_the_vote_of_a_node_is_removed() -> None:
     assert steps_before_vote_removal(voting(1, 1, 1, up=(1, 2)).view, 0.0, 2) == "start node n3"
-    assert steps_before_vote_removal(voting(1, 1, 0, up=(1, 2, 3)).view, 0.0, 2).startswith("wait some seconds")
+    assert steps_before_vote_removal(voting(1, 1, 0, up=(1, 2, 3)).view, 0.0, 2).startswith("wait up to")
 
 
 def test_start_of_missing_voters_is_proposed_if_there_is_no_coordinator() -> None:
     assert steps_to_get_coordinator(voting(1, 1, 1, up=(1,)).view, 0.0) == "start nodes n2 and n3"
-    assert steps_to_get_coordinator(voting(1, 1, 1, up=(1, 2)).view, 0.0).startswith("wait some seconds")
+    assert steps_to_get_coordinator(voting(1, 1, 1, up=(1, 2)).view, 0.0).startswith("wait up to")

@@ -23,6 +23,7 @@ from servers.etcd_pki import client_context
 
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, argv, find_binary
 from quorate.model.base import replace
+from quorate.node.etcd.release_check import version_of
 
 READY_S = 120.0
 QUIET_PORTS = (15_000, 32_000)
@@ -42,6 +43,7 @@ class EtcdMembers:
         tls: MemberTls | None = None,
     ) -> None:
         self._binary = find_binary(os.environ)
+        self._version = version_of(self._binary)
         self._directory = directory
         self._durable = durable
         self._quota_bytes = quota_bytes
@@ -72,7 +74,7 @@ class EtcdMembers:
     def start(self, *names: str) -> None:
         """Start these members, or all of them."""
         for name in names or self.names:
-            command = argv(self.settings[name], self._binary)
+            command = argv(self.settings[name], self._binary, self._version)
             if not self._durable:
                 command.append("--unsafe-no-fsync")  # no machine loses power in these tests
             with (self._directory / f"{name}.log").open("ab") as log:

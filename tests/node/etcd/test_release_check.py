@@ -10,9 +10,11 @@ from pathlib import Path
 import pytest
 from user_folders import files_below
 
-from quorate.adapters.etcd.program import EtcdMissing, find_binary
+from quorate.model.base import encode
+from quorate.model.etcd_versions import EtcdVersions
 from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
-from quorate.node.etcd.release_check import check_version, refused_release, unusable_etcd
+from quorate.node.config.settings import Settings
+from quorate.node.etcd.release_check import check_etcd, check_version, parse_version
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.runtime.own_programs import python_module
 from quorate.wire.join_token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, encode_token
@@ -87,17 +89,41 @@ def test_release_check_uses_the_etcd_binary_that_node_toml_names(
 ) -> None:
     (tmp_path / "bad").mkdir()
     monkeypatch.setenv("QUORATE_ETCD", str(etcd_of("3.5.16", tmp_path)))
-    assert unusable_etcd("") is None
-    found = unusable_etcd(str(etcd_of("3.5.4", tmp_path / "bad")))
-    assert found is not None
-    assert found.code == "etcd_release_refused"
+    assert (check_etcd(Settings()).version, codes(Settings())) == ("3.5.16", [])
+    assert codes(Settings(etcd=str(etcd_of("3.5.4", tmp_path / "bad")))) == ["etcd_release_refused"]
+
+
+def codes(settings: Settings, *, may_be_missing: bool = False) -> list[str]:
+    return [problem.code for problem in check_etcd(settings, may_be_missing=may_be_missing).problems]
 
 
 def test_missing_etcd_is_a_problem_for_a_start_but_not_for_a_join(tmp_path: Path) -> None:
-    found = unusable_etcd(str(tmp_path / "none"))
-    assert found is not None
-    assert found.code == "etcd_not_executable"
-    assert refused_release(str(tmp_path / "none")) is None
+    assert codes(Settings(etcd=str(tmp_path / "none"))) == ["etcd_not_executable"]
+    assert codes(Settings(etcd=str(tmp_path / "none")), may_be_missing=True) == []
+
+
+def test_untested_series_needs_a_setting_which_allows_no_release_that_damages_data(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("QUORATE_ALLOW_UNTESTED_ETCD", raising=False)
+    program = str(etcd_of("3.7.1", tmp_path))
+    assert "allow_untested_etcd" in check_etcd(Settings(etcd=program)).problems[0].what
+    assert codes(Settings(etcd=program, allow_untested_etcd=True)) == []
+    monkeypatch.setenv("QUORATE_ALLOW_UNTESTED_ETCD", "1")
+    assert codes(Settings(etcd=program)) == []
+    assert codes(Settings(etcd=str(etcd_of("3.5.1", tmp_path)), allow_untested_etcd=True)) == ["etcd_release_refused"]
+
+
+def test_node_does_not_start_with_an_etcd_that_skips_a_series(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    paths = FilePaths(tmp_path / "machine")
+    monkeypatch.setenv(ROOT_ENVIRONMENT, str(tmp_path / "machine"))
+    monkeypatch.setenv("QUORATE_ETCD", str(etcd_of("3.6.14", tmp_path)))
+    create_cluster(paths, SetupOptions(name="alpha", node_name="n1", networks={"a": "127.88.72.1/24"}, fabric=False))
+    paths.etcd_versions.write_bytes(encode(EtcdVersions(data="3.4", members={"n1": "3.4.23"})))
+    done = subprocess.run((*QUORATE, "node", "run"), check=False, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 2, done.stderr
+    assert "install etcd 3.5.26 or a later 3.5 on n1" in done.stderr
+    assert not paths.store.exists()
 
 
 @pytest.mark.parametrize(
@@ -121,26 +147,22 @@ def test_missing_etcd_is_a_problem_for_a_start_but_not_for_a_join(tmp_path: Path
         ("3.6.9", True),
         ("3.7.0", False),
         ("4.0.0", False),
-        ("3.5.0-rc.1", False),
     ],
 )
-def test_only_releases_of_etcd_that_are_known_to_be_safe_are_accepted(release: str, *, accepted: bool) -> None:
-    text = f"etcd Version: {release}\nGit SHA: abc\nGo Version: go1.19.8\n"
-    problem = check_version(text)
-    assert (problem is None) == accepted
-    assert problem is None or release.partition("+")[0] in problem
+def test_only_releases_of_etcd_that_are_known_to_be_safe_are_accepted(
+    release: str, monkeypatch: pytest.MonkeyPatch, *, accepted: bool
+) -> None:
+    monkeypatch.delenv("QUORATE_ALLOW_UNTESTED_ETCD", raising=False)
+    problem = check_version(parse_version(f"etcd Version: {release}\nGit SHA: abc\nGo Version: go1.19.8\n"))
+    assert (not problem) == accepted
+    assert accepted or release.partition("+")[0] in problem
 
 
-def test_unreadable_version_of_etcd_is_reported_as_a_problem() -> None:
-    assert "command not found" in (check_version("zsh: command not found") or "")
-    assert check_version("") is not None
+@pytest.mark.parametrize("printed", ["unknown", "3.5.0-rc.1"])
+def test_unreadable_version_of_etcd_is_reported_as_a_problem(tmp_path: Path, printed: str) -> None:
+    assert printed in check_etcd(Settings(etcd=str(etcd_of(printed, tmp_path)))).problems[0].what
 
 
 @pytest.mark.etcd
 def test_installed_etcd_binary_has_an_accepted_release() -> None:
-    try:
-        binary = find_binary(os.environ)
-    except EtcdMissing as missing:
-        pytest.fail(str(missing), pytrace=False)
-    output = subprocess.run([str(binary), "--version"], capture_output=True, text=True, check=True).stdout
-    assert check_version(output) is None
+    assert codes(Settings()) == []

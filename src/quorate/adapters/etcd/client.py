@@ -240,9 +240,9 @@ class EtcdClient:
         answer = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
         return await in_thread(_digest, answer)
 
-    async def metrics(self, endpoint: str, *, timeout_s: float | None = None) -> str:
-        """Return the metrics of the member at that endpoint as text."""
-        return await self._connections.get(endpoint, "/metrics", timeout_s or self.brief_s)
+    async def page(self, endpoint: str, path: str) -> str:
+        """Return a page of the member at that endpoint, such as `/metrics`."""
+        return await self._connections.get(endpoint, path, self.brief_s)
 
     async def members(self, *, timeout_s: float = ADMIN_S) -> tuple[Member, ...]:
         """Return all members of the cluster database.

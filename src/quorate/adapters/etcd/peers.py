@@ -15,6 +15,7 @@ import msgspec
 
 from quorate.adapters.etcd.messages import Member
 from quorate.model.base import DECODING_ERRORS, Damaged, LocalValue, decode, replace
+from quorate.model.etcd_versions import dotted, numbers
 from quorate.model.quorum.witness_host import WitnessStatus
 
 LIMIT_S: Final = 1.0
@@ -28,6 +29,11 @@ class _PeerMember(msgspec.Struct, frozen=True, kw_only=True):
     peerURLs: tuple[str, ...] = ()  # noqa: N815
     clientURLs: tuple[str, ...] = ()  # noqa: N815
     isLearner: bool = False  # noqa: N815
+
+
+class _Versions(msgspec.Struct, frozen=True, kw_only=True):
+    etcdserver: str = ""
+    etcdcluster: str = ""
 
 
 _LIST: Final = msgspec.json.Decoder(tuple[_PeerMember, ...])
@@ -44,6 +50,8 @@ class PeerAnswer(LocalValue):
     """
 
     runs: bool
+    etcd: str = ""
+    """The version of etcd with which the member runs."""
     witness_message: str = ""
     certificate: bytes = b""
     members: tuple[str, ...] | None = None
@@ -102,8 +110,17 @@ def read_answer(body: bytes) -> PeerAnswer:
     try:
         status = decode(body, WitnessStatus)
     except Damaged:
-        return PeerAnswer(runs=True)
+        return PeerAnswer(runs=True, etcd=read_versions(body)[0])
     return PeerAnswer(runs=False, witness_message=status.witness, members=status.members)
+
+
+def read_versions(body: bytes) -> tuple[str, str]:
+    """Return the version of a member and the series of its data, from its page `/version`. Both can be empty."""
+    try:
+        found = msgspec.json.decode(body, type=_Versions)
+    except DECODING_ERRORS:
+        return "", ""
+    return dotted(numbers(found.etcdserver)), dotted(numbers(found.etcdcluster)[:2])
 
 
 def read_members(body: bytes, where: str) -> tuple[Member, ...]:

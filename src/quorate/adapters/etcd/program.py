@@ -1,21 +1,24 @@
 """The settings of a member, which is a process of etcd: its binary and its command line.
 
 Nobody configures etcd by hand. Therefore `argv` writes out each flag that Quorate depends on: a default that changes
-between releases could break the promises of Quorate. All these flags are accepted by etcd 3.4, 3.5 and 3.6. The
+between releases could break the promises of Quorate. etcd 3.7 has other names for three of them. The
 sentinel starts and ends the process of etcd.
 """
 
 from __future__ import annotations
 
 import shutil
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Literal
 
 from quorate.model.base import LocalValue
+from quorate.model.etcd_versions import numbers
 
 BINARY_ENVIRONMENT = "QUORATE_ETCD"
-BUNDLED_BINARY = Path("/usr/lib/quorate/etcd")
+BUNDLED_BINARY = Path(sys.prefix) / "bin" / "etcd"
+"""The etcd in the folder of this version of Quorate. A later package does not change it."""
 
 PROGRESS_INTERVAL_MS = 400
 """The time between two progress messages of a watch without changes. `store.WATCH_SILENCE_S` is longer than this time,
@@ -98,8 +101,10 @@ class EtcdMissing(Exception):
     """Raised if this machine has no etcd binary. The message says what to install."""
 
 
-def argv(settings: MemberSettings, binary: Path = BUNDLED_BINARY) -> list[str]:
-    """Return the command line that runs this member. The first element is the path of the binary."""
+def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
+    """Return the command line that runs this member. `version` is that of the binary, or empty if it is not known."""
+    is_new = numbers(version) >= (3, 7)
+    prefix = "" if is_new else "experimental-"
     scheme = "http" if settings.tls is None else "https"
     client, peer = f"{scheme}://{settings.client}", f"{scheme}://{settings.peer}"
     flags = {
@@ -124,8 +129,8 @@ def argv(settings: MemberSettings, binary: Path = BUNDLED_BINARY) -> list[str]:
         "max-request-bytes": str(MAX_REQUEST_BYTES),
         # Only the service knows which history the watches still need. Therefore it starts each compaction.
         "auto-compaction-retention": "0",
-        "experimental-initial-corrupt-check": "true",
-        "experimental-watch-progress-notify-interval": f"{PROGRESS_INTERVAL_MS}ms",
+        **({"feature-gates": "InitialCorruptCheck=true"} if is_new else {f"{prefix}initial-corrupt-check": "true"}),
+        f"{prefix}watch-progress-notify-interval": f"{PROGRESS_INTERVAL_MS}ms",
         "logger": "zap",
         "log-outputs": "stderr",
         # etcd logs a warning of every request that takes longer than 0.1 s. A slow machine would fill its log.
@@ -133,31 +138,31 @@ def argv(settings: MemberSettings, binary: Path = BUNDLED_BINARY) -> list[str]:
         **_tls_flags(settings.tls),
     }
     if settings.peers_from_anywhere:
-        flags["experimental-peer-skip-client-san-verification"] = "true"
+        flags[f"{prefix}peer-skip-client-san-verification"] = "true"
     return [str(binary), *(f"--{flag}={value}" for flag, value in flags.items())]
 
 
-def command(settings: MemberSettings, binary: Path) -> tuple[str, ...]:
+def command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
     """Return the command line of `argv`, with one scheduler thread: an idle leader then needs a quarter less time."""
-    return ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, binary))
+    return ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, binary, version))
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
     """Return the path of the etcd binary.
 
-    Raises EtcdMissing. The first of these binaries is used: the one that the environment names, the one in PATH, the
-    bundled one.
+    Raises EtcdMissing. The first of these binaries is used: the one that the environment names, the bundled one, the
+    one in PATH.
     """
     named = environment.get(BINARY_ENVIRONMENT)
-    candidate = named or shutil.which("etcd", path=environment.get("PATH")) or str(BUNDLED_BINARY)
-    found = shutil.which(candidate)  # `which` also checks that the file may be executed
+    # `which` also checks that the file may be executed
+    found = shutil.which(named or BUNDLED_BINARY)
+    if found is None and not named:
+        found = shutil.which("etcd", path=environment.get("PATH"))
     if found is None:
         missing = (
             f"{BINARY_ENVIRONMENT} names {named}, which cannot be executed" if named else "no etcd binary was found"
         )
-        raise EtcdMissing(
-            f"{missing}: install the package etcd-server, or set {BINARY_ENVIRONMENT} to the path of an etcd binary"
-        )
+        raise EtcdMissing(f"{missing}: install etcd, or set {BINARY_ENVIRONMENT} to the path of an etcd binary")
     return Path(found)
 
 

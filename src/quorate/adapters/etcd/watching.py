@@ -11,10 +11,11 @@ The header of a message with events has the revision of the whole database. The 
 than the revision of events which are still to come. Therefore only the last event raises the watch's revision. A
 progress message is sent in order with the events, and may raise the revision without an event.
 
-If the database has not changed since the watch's revision, a new stream begins just after this revision, and etcd
-delivers without delay. If the database has changed, the stream begins one revision earlier. The reason: if the history
-was deleted up to the first revision of a stream, etcd before 3.4.36 and 3.5.18 can lose a deletion at this revision. It
-does no harm to ask for a revision that was already seen.
+If the database has not changed since the watch's revision, a new stream begins "from now on", and etcd delivers without
+delay. It does not ask for the next revision by number: newer releases of etcd send no progress message to a watch whose
+first revision does not exist yet. If the database has changed, the stream begins at the watch's revision, and not after
+it. The reason: if the history was deleted up to the first revision of a stream, etcd before 3.4.36 and 3.5.18 can lose
+a deletion at this revision. It does no harm to ask for a revision that was already seen.
 """
 
 from __future__ import annotations
@@ -52,11 +53,11 @@ class WatchState:
         """Return the request that continues the watch on a new stream."""
         self._events.clear()
         self._lag_start = None
-        start = self.revision if self._starts_one_earlier else self.revision + 1
+        is_from_now_on = self.revision > 0 and not self._starts_one_earlier
         return WatchCreate(
             key=encode_key(self._prefix) or b"\0",
             range_end=range_end(self._prefix),
-            start_revision=max(start, 1),  # 0 would mean "from now on"
+            start_revision=0 if is_from_now_on else max(self.revision, 1),
             progress_notify=True,
             fragment=True,
         )

@@ -126,14 +126,14 @@ def run(root: str, prevent_quorum: bool, can_restart: bool) -> None:
     environment["QUORATE_CAN_RESTART"] = "1" if can_restart else ""
     if root:
         environment["QUORATE_ROOT"] = str(Path(root).absolute())
-    _check_installation(Path(environment.get("QUORATE_ROOT", "/")))
+    environment |= _check_installation(Path(environment.get("QUORATE_ROOT", "/")))
     # The sentinel replaces this process. So the program that started this command sees the sentinel and can signal it,
     # and no further process remains.
     os.execve(sys.executable, python_module("quorate.node.sentinel.sentinel"), environment)  # noqa: S606
 
 
-def _check_installation(root: Path) -> None:
-    """Raise Refused if the service of the node would refuse the settings or data.
+def _check_installation(root: Path) -> dict[str, str]:
+    """Raise Refused if the service of the node would refuse the settings or data. Return variables for the service.
 
     If the sentinel ran, it could only start such a service again and again.
     """
@@ -144,23 +144,24 @@ def _check_installation(root: Path) -> None:
     from quorate.node.config.integrity import check_files
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
-    from quorate.node.etcd.release_check import unusable_etcd
+    from quorate.node.etcd.release_check import VERSION_ENVIRONMENT, check_etcd_of_node
 
     file_paths = FilePaths(root)
-    etcd = load(file_paths.settings).etcd
+    settings = load(file_paths.settings)
     identity = load_identity(file_paths)
     if identity is None:
-        return
+        return {}
     files = (str(file.absolute()) for file in (file_paths.settings, file_paths.identity))
     unsafe = {file: reason for file in files if (reason := change_problem(file))}
     if unsafe:  # before anything is done that these files say
         raise Refused([error("node_file_unsafe", where=file, file=file, reason=why) for file, why in unsafe.items()])
     problems = check_files(file_paths, identity, load_replica(file_paths, identity))
-    store = unusable_etcd(etcd)
-    problems += (store,) if store is not None else ()
+    etcd = check_etcd_of_node(file_paths, settings, identity.name)
+    problems += etcd.problems
     problems += () if os.access(PERL, os.X_OK) else (error("perl_missing", where=PERL, file=PERL),)
     if problems:
         raise Refused(problems)
+    return {VERSION_ENVIRONMENT: etcd.version}
 
 
 @click.command("renew-certificate")

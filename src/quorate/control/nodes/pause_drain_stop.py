@@ -13,6 +13,7 @@ from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.names import name_keys, name_problems, name_taken
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.outlook import keeps_quorum_without, renews_without_database, voters_left_after
@@ -149,6 +150,8 @@ def restart_node(view: ClusterView, name: str, change_context: ChangeContext) ->
         raise Refused([error("node_cannot_restart", where="node", node=node.name)])
     if view.node_intent(node.node).stopping and not view.node_intent(node.node).restarting:
         raise Refused([error("node_stopping", where="node", node=node.name)])
+    if problems := installed_etcd_problems(view, node.node):
+        raise Refused(problems)
     return _stop(view, node, change_context, restart=True)
 
 

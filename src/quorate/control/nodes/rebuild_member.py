@@ -15,6 +15,7 @@ from quorate.control.execution.lookup import duplicate_nodes, find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.quorum.light_witness_view import may_go_on_alone
 from quorate.core.quorum.outlook import voter_name
 from quorate.core.quorum.votes import majority_of
@@ -51,6 +52,7 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
     found = [
         problem for problem in duplicate_nodes(view) if problem.where == f"node.{node.name}"
     ]  # the second machine may get the new member
+    found += installed_etcd_problems(view, node.node)  # a new member would not run either
     fact = view.store_member_fact(node.node)
     if not force and (fact is None or not fact.fails):
         found.append(error("member_serves", where="node", override="--force", node=node.name))
@@ -115,7 +117,8 @@ def member_problems(view: ClusterView) -> list[Problem]:
         if view.node_intent(node).rebuild:
             found.append(warning("member_rebuilt", where=where, node=name))
         elif fact is not None and fact.fails:
-            found.append(failing_problem(name, fact))
+            # The version of etcd explains the failure, and has its own problem.
+            found += [] if installed_etcd_problems(view, node) else [failing_problem(name, fact)]
         elif fact is not None and fact.data_difference:
             found.append(error("store_members_disagree", where=where, node=name, difference=fact.data_difference))
         elif fact is not None and fact.slow_ms:

@@ -11,6 +11,8 @@ from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.member_timings import can_spare
+from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.upgrade_order import open_upgrade
 from quorate.core.membership.versions import software_of
 from quorate.model.base import replace
@@ -27,6 +29,8 @@ def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) ->
     intent = view.node_intent(node.node)
     if intent.stopping:
         raise Refused([error("node_stopping", where="node", node=node.name)])
+    if problems := installed_etcd_problems(view, node.node):
+        raise Refused(problems)
     request = UpgradeRequest(id=change_context.audit_id, incarnation=member.record.incarnation)
     wanted = replace(intent, upgrade=request)
     return change_node_intent(view, node, wanted, change_context, "upgrade", operation=change_context.audit_id)
@@ -43,16 +47,28 @@ def node_upgraded(node: int) -> Condition:
             return "failed"
         if open_upgrade(view, node):
             return "pending"
+        if software_of(view, node).etcd.restarts:
+            return "failed" if (fact := view.store_member_fact(node)) is not None and fact.fails else "pending"
         return "failed" if software_of(view, node).upgrade_problem else "done"
 
     return check
 
 
 def upgrade_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning for each node that keeps its former version, because its upgrade has failed."""
+    """Return a problem for each node whose upgrade has failed, or whose member does not run the installed etcd."""
     found = []
     for node in sorted(view.authority.up() & view.nodes.keys()):
         if why := software_of(view, node).upgrade_problem:
             name = view.nodes[node].record.name
             found.append(warning("node_not_upgraded", where=f"node.{name}", node=name, why=why))
+        found += installed_etcd_problems(view, node) or _former_etcd_warnings(view, node)
     return found
+
+
+def _former_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
+    spec, etcd = view.nodes[node].record, software_of(view, node).etcd
+    if not spec.votes or etcd.restarts or not etcd.running or etcd.installed in {"", etcd.running}:
+        return []
+    verb = "upgrade" if can_spare(view, node) else "restart"
+    versions = {"running": etcd.running, "installed": etcd.installed}
+    return [warning("member_runs_former_etcd", where=f"node.{spec.name}", node=spec.name, verb=verb, **versions)]

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
+from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.quarantine import is_needed, quarantine
 from quorate.core.membership.versions import incompatibility, version_to_install
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
@@ -69,7 +70,7 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
             f"open UDP port {port} in the firewalls of {with_kind(name)} and the other nodes, and between them"
         )
     elif join_request is not None:
-        steps.append(f"wait some seconds: the cluster will admit {with_kind(name)}")
+        steps.append(f"wait up to 10 s: the cluster will admit {with_kind(name)}; if not, see quorate status there")
     elif not steps:
         steps.append(
             f"{with_kind(name)} runs but has not asked to be admitted; find the reason on {with_kind(name)}: "
@@ -191,14 +192,13 @@ def steps_to_get_coordinator(view: ClusterView, wall_s: float) -> str:
     if len(running) < now.needed and (steps := steps_to_restore_votes(view, wall_s)):
         return steps
     return (
-        "wait some seconds: the nodes choose a coordinator; if they do not, "
-        "see /var/log/quorate/service.log on each node"
+        "wait up to 30 s: the nodes choose a coordinator; if they do not, see /var/log/quorate/service.log on each node"
     )
 
 
 def steps_before_vote_removal(view: ClusterView, wall_s: float, node: int) -> str:
     """Return what must happen before the cluster can remove the vote of `node`."""
-    return steps_to_restore_votes(view, wall_s, without=node) or "wait some seconds: another node will get a vote"
+    return steps_to_restore_votes(view, wall_s, without=node) or _wait_for_vote("another node")
 
 
 def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
@@ -214,16 +214,25 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]
     if able and len(voters) < most:
-        if failing := [n for n in able if (fact := view.store_member_fact(n)) is not None and fact.fails]:
+        if failing := [n for n in able if _member_cannot_run(view, n)]:
             return f"solve the reported database problem of {_names(view, failing)}"
         if coming := [n for n in able if n in view.authority.up()]:
-            return f"wait some seconds: {_names(view, coming)} will get a vote"
+            return _wait_for_vote(_names(view, coming))
         if off := _nodes_to_start(view, able, wall_s):
             return f"start {_names(view, off)} to get another vote"
         return f"solve the reported problem of {_names(view, able)}"
     if spec.model == "light_witness" and len(voters) == LIGHT_VOTERS:
         return "check that both nodes reach the light witness: quorate quorum show"
     return "add a node or a witness host: a cluster with three voters survives the loss of one"
+
+
+def _member_cannot_run(view: ClusterView, node: int) -> bool:
+    fact = view.store_member_fact(node)
+    return (fact is not None and fact.fails) or bool(installed_etcd_problems(view, node))
+
+
+def _wait_for_vote(who: str) -> str:
+    return f"wait up to a minute: {who} will get a vote; if not, see /var/log/quorate/service.log there"
 
 
 def _names(view: ClusterView, voters: list[int]) -> str:

@@ -78,7 +78,7 @@ PROBLEMS: Final[Messages] = {
     "lab_not_deleted": Message(
         "the lab in {folder} could not be deleted completely: {problems}",
         cause="The kernel has not ended all processes of the lab, for example because they wait for a disk.",
-        remedy="wait a moment, then run the same command again",
+        remedy="wait 10 s, then run the same command again",
     ),
     "lab_of_other_user": Message(
         "folder {folder} belongs to another user, or another user can replace it",

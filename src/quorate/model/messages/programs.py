@@ -24,13 +24,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "etcd_missing": Message(
         "no etcd binary was found",
-        cause="Quorate stores the data of the cluster in etcd. It searches the folders in PATH and its own package.",
-        remedy="install the package etcd-server, or set QUORATE_ETCD to the path of an etcd binary",
+        cause="Quorate stores the data of the cluster in etcd. It searches its own package and the folders in PATH.",
+        remedy="install etcd, or set QUORATE_ETCD to the path of an etcd binary",
     ),
     "etcd_not_executable": Message(
         "{file} cannot be executed, but is set as the etcd binary",
         cause="The file is missing, is not executable, or is for another type of processor.",
-        remedy="install the package etcd-server, or correct the path (QUORATE_ETCD, or etcd in node.toml)",
+        remedy="install etcd, or correct the path (QUORATE_ETCD, or etcd in node.toml)",
     ),
     "node_file_unsafe": Message(
         "root must not use {file}, because {reason}",
@@ -43,6 +43,12 @@ PROBLEMS: Final[Messages] = {
         cause="Some releases of etcd can lose or damage data, and newer ones have not been tested with Quorate.",
         remedy="install etcd {accepted}, or set the path of another binary (QUORATE_ETCD, or etcd in node.toml); "
         "nothing was changed",
+    ),
+    "etcd_step_refused": Message(
+        "{node!n} must not use its etcd {version}: {why}",
+        cause="etcd goes from one series to the next, such as from 3.4 to 3.5, and never back. After any other change "
+        "of its version, a member ends at each start.",
+        remedy="{steps:install the named version of etcd}",
     ),
     "clock_before_certificate": Message(
         "the clock of {node!n} shows {now}, but its certificate is valid only from {begin}",

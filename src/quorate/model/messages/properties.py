@@ -22,7 +22,7 @@ PROBLEMS: Final[Messages] = {
         "the last recorded backup of the schedule is from {at}, but the interval is {interval} min",
         cause="The whole cluster was off, or the cluster database accepts no changes, so the coordinator cannot record "
         "its backups.",
-        remedy="wait some seconds: the coordinator makes the next backup after its start. If the message stays, solve "
+        remedy="wait up to a minute: the coordinator makes a backup after its start. If the message stays, solve "
         "the other reported problems. Or make a backup now: quorate cluster backup --to {folder!q}",
     ),
     "backup_without_folder": Message(

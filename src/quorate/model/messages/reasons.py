@@ -376,7 +376,7 @@ REASONS: Final[Messages] = {
     "type_awaited": Message(
         "{node} has not received the resource type {subject:TYPE} yet",
         cause="The type was registered a moment ago, or while the node was away. The node gets it by itself.",
-        remedy="wait a few seconds",
+        remedy="wait up to 10 s; if the node still lacks the type, read its log",
     ),
     "type_missing": Message(
         "{node} cannot use the resource type {subject:TYPE}: {detail:REASON}",
@@ -399,7 +399,7 @@ REASONS: Final[Messages] = {
         cause="The unit could run on two nodes if a machine starts it without the cluster. So a group with a unit "
         "starts only after every node that is up has stopped the unit, and lets only the cluster start it. STATE is "
         "the last report of the node: `running` means that the unit still runs there outside of the cluster.",
-        remedy="wait a moment; if the state stays, stop the unit on this node, and read the log of the node",
+        remedy="wait up to a minute; if the state stays, stop the unit on this node, and read the log of the node",
     ),
     "waits_for_global_set": Message(
         "the global group set {subject:SET} must be ready first",

@@ -225,7 +225,7 @@ PROBLEMS: Final[Messages] = {
     "node_joining": Message(
         "{node!n} has started and will be admitted soon",
         cause="A node can take groups only after the coordinator has admitted it.",
-        remedy="{steps:wait some seconds. If the node is not admitted, open its UDP port for heartbeats in all "
+        remedy="{steps:wait up to 10 s. If the node is not admitted, open its UDP port for heartbeats in all "
         "firewalls}",
     ),
     "node_not_up": Message(
@@ -249,6 +249,12 @@ PROBLEMS: Final[Messages] = {
         "{node!n} runs version {running}, but version {installed} is installed on its machine",
         cause="An upgrade of the package does not restart a node, so that its groups run on.",
         remedy="use {installed}, while all groups run on: quorate node upgrade {node!q} --wait",
+    ),
+    "member_runs_former_etcd": Message(
+        "the database member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
+        cause="An upgrade of etcd does not restart the member. `node upgrade` restarts only the member, and all groups "
+        "run on. If the other members have no majority without it, the node must restart.",
+        remedy="use etcd {installed}: quorate node {verb:upgrade} {node!q} --wait",
     ),
     "node_not_upgraded": Message(
         "{node!n} keeps its version: {why}",

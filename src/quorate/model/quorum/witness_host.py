@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
+from quorate.model.etcd_versions import EtcdVersions
 from quorate.model.shared_keys import KeyFact
 
 
@@ -20,6 +21,8 @@ class WitnessRequest(Value, frozen=True, kw_only=True):
     peer_port: int
     certificate_request: str
     release: int = 1
+    etcd: str = ""
+    """The version of the machine's etcd; empty if it has none."""
     time_s: float = 0.0
     """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
@@ -100,6 +103,8 @@ class WitnessRecord(Value, frozen=True, kw_only=True):
     peer_port: int
     nodes: tuple[WitnessedNode, ...]
     key_progress: KeyFact = KeyFact(number=1, step="done")
+    etcd: EtcdVersions = EtcdVersions()
+    """The version with which the member of this machine last ran, and the format of its data."""
 
 
 class WitnessLog(Value, frozen=True, kw_only=True):

@@ -74,6 +74,8 @@ class FilePaths:
         """The log positions of all nodes' database members, as this node last knew them."""
         self.seen_witness_log: Final = self.state / "seen-witness.json"
         """The log position of the witness host's database member, as the witness host last reported it."""
+        self.etcd_versions: Final = self.state / "etcd-versions.json"
+        """The versions of etcd in the cluster, as this node last knew them."""
         self.read_position: Final = self.state / "read.json"
         """The position up to which this node has read the database."""
         self.store: Final = self.state / "store"

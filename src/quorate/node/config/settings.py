@@ -27,6 +27,7 @@ class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
     peer_port: int = 7403
     console_port: int = 7404
     etcd: str = ""
+    allow_untested_etcd: bool = False
     fence_agents: str = "/usr/sbin"
     realtime_priority: int = 10
     lock_memory: bool = True
@@ -47,6 +48,7 @@ DESCRIPTIONS: Final = {
     "peer_port": "Port for the connections between database members.",
     "console_port": "Port of the web console, for browsers. 0: this node has no web console.",
     "etcd": "Path of the etcd binary. Empty: search the usual folders.",
+    "allow_untested_etcd": "Accept a series of etcd that is newer than those with which Quorate was tested.",
     "fence_agents": "Folder of the fence agents. This node runs no fence agent from another folder.",
     "realtime_priority": "Real-time priority of the sentinel. 0: none.",
     "lock_memory": "Lock the sentinel's memory, so that the kernel does not swap it out.",

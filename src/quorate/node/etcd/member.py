@@ -21,6 +21,7 @@ from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.timings import PROFILES, Timings
+from quorate.core.membership.etcd_versions import etcd_versions, step_problems
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.files.paths import flush_folder
 from quorate.model import keys
@@ -188,7 +189,9 @@ class LocalMember:
             new=new,
         )
         self._file_paths.store.mkdir(parents=True, exist_ok=True)
-        self._context.send_to_sentinel(RunProcess("etcd", command(settings, self._binary)))
+        self._context.send_to_sentinel(
+            RunProcess("etcd", command(settings, self._binary, self._context.installed_etcd))
+        )
 
     async def run(self) -> None:
         """Get a vote for this node whenever the node has none and should have one. Never returns."""
@@ -223,6 +226,8 @@ class LocalMember:
         if not self._may_vote(members):
             return "this node should have no vote"
         if mine is None:
+            if unsafe := step_problems(etcd_versions(self._view), spec.name, self._context.installed_etcd):
+                return unsafe[0].what
             voters = sum(1 for m in members if not m.isLearner)
             if voters >= MAX_VOTERS:
                 return f"the cluster has {voters} voters, which is enough; this node needs no database member"

@@ -107,7 +107,9 @@ class MemberHealthTask:
         """
         endpoint = self._context.own_member_url()
         await self._ports.check()
-        if not endpoint:
+        if not endpoint and (own := self._context.own_spec()).vote_pending:
+            await self._check_learner(endpoint := own.client_url)
+        elif not endpoint:
             self._health.forget()
             self._differs, self._disagrees = "", ""
         elif self._age.stopped is not None:
@@ -133,6 +135,15 @@ class MemberHealthTask:
                 self._health.looked(self._now(), answered=True)  # the member refuses, for example without a leader
         fails = self._health.fails(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
+
+    async def _check_learner(self, endpoint: str) -> None:
+        """Note if the member that waits for its vote answers. Otherwise the status would promise this vote for ever."""
+        try:
+            await self._etcd_client.status(endpoint)
+        except EtcdError as problem:
+            self._health.looked(self._now(), answered=not isinstance(problem, NotSent | NoAnswer))
+        else:
+            self._health.looked(self._now(), answered=True)
 
     def _is_quiet(self) -> bool:
         """Return True if the member would give the same answer as before, as far as this node can see.
@@ -199,7 +210,7 @@ class MemberHealthTask:
     async def _measure(self, endpoint: str) -> None:
         if self._now() >= self._measure_at:
             self._measure_at = self._now() + MEASURE_INTERVAL_S
-            found = durations(await self._etcd_client.metrics(endpoint))
+            found = durations(await self._etcd_client.page(endpoint, "/metrics"))
             if found is not None:
                 self._health.measured(*found)
 

@@ -72,7 +72,7 @@ class LightTemporaryMember:
         )
         settings = replace(settings, peers_from_anywhere=True)
         self._address(other, owned=True)
-        line = command(settings, etcd_binary(context.settings.etcd))
+        line = command(settings, etcd_binary(context.settings.etcd), context.installed_etcd)
         context.send_to_sentinel(channel.RunProcess(PROCESS, line))
         self.replaced_node, self.since = other, boot_time_s()
         return ""

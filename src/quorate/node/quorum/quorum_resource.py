@@ -277,7 +277,7 @@ class QuorumResourceTask:
             election_ms=round(timings.store_election_s * 1000),
             tls=MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem"),
         )
-        return command(settings, etcd_binary(self._context.settings.etcd))
+        return command(settings, etcd_binary(self._context.settings.etcd), self._context.installed_etcd)
 
     # ---------------------------------------------------------------- reporting
 

@@ -156,7 +156,7 @@ class ApiContext:
     async def _sync_times(self) -> tuple[float, int] | None:
         endpoint = self._context.own_member_url()
         try:
-            return durations(await self._context.etcd_client.metrics(endpoint)) if endpoint else None
+            return durations(await self._context.etcd_client.page(endpoint, "/metrics")) if endpoint else None
         except EtcdError:
             return None
 

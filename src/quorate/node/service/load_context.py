@@ -11,11 +11,13 @@ from quorate.core.authority.membership import Membership
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
 from quorate.model.base import replace
+from quorate.model.etcd_versions import EtcdReport
 from quorate.model.problems import Refused
 from quorate.node.config.identity import load_identity, load_replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import NodeContext, key_prefix
+from quorate.node.etcd.release_check import VERSION_ENVIRONMENT, load_versions
 from quorate.node.log import log
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.runtime.clock import boot_time_s
@@ -51,7 +53,11 @@ def load_context(file_paths: FilePaths) -> NodeContext:
     etcd = EtcdStore(etcd_client, generation=identity.store_generation)
     prevents_quorum = os.environ.get(PREVENT_QUORUM, "").casefold() in {"1", "true", "yes"}
     membership.may_form = not prevents_quorum
-    membership.software = replace(membership.software, can_restart=os.environ.get(CAN_RESTART) == "1")
+    known = load_versions(file_paths.etcd_versions)
+    versions = EtcdReport(
+        installed=os.environ.get(VERSION_ENVIRONMENT, ""), running=known.members.get(identity.name, ""), data=known.data
+    )
+    membership.software = replace(membership.software, can_restart=os.environ.get(CAN_RESTART) == "1", etcd=versions)
     measurements = Measurements()
     return NodeContext(
         file_paths,

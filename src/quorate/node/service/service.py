@@ -22,6 +22,7 @@ from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_timings import MemberTimingsTask
+from quorate.node.etcd.member_version import MemberVersionTask
 from quorate.node.etcd.voters import VoterTask
 from quorate.node.log import LibraryLog, log
 from quorate.node.quorum.light_witness import LightWitnessTask
@@ -178,6 +179,7 @@ class Service:
             run_loop.supervise("link wait", self._links.run)
             run_loop.supervise("member", self._member.run)
             run_loop.supervise("member timings", MemberTimingsTask(self.context, self._member).run)
+            run_loop.supervise("member version", MemberVersionTask(self.context, self._member).run)
             run_loop.supervise("votes", self._votes.run)
             self._background.start()
             self._api.start()

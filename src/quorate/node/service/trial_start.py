@@ -14,6 +14,7 @@ from quorate.model.base import encode
 from quorate.model.problems import Refused
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.config.paths import FilePaths
+from quorate.node.etcd.release_check import check_etcd_of_node
 from quorate.node.service.load_context import load_context
 
 PROGRAMS: Final = ("quorate.node.service.service", "quorate.resource_host.runner", "quorate.web.server")
@@ -25,9 +26,12 @@ def main() -> int:
     for name in PROGRAMS:
         importlib.import_module(name)
     try:
-        load_context(FilePaths.from_environment())
+        context = load_context(FilePaths.from_environment())
+        problems = check_etcd_of_node(context.file_paths, context.settings, context.identity.name).problems
     except Refused as refused:
-        sys.stderr.write("; ".join(problem.what for problem in refused.problems) + "\n")
+        problems = refused.problems
+    if problems:
+        sys.stderr.write("; ".join(f"{problem.what} ({problem.remedy})" for problem in problems) + "\n")
         return 1
     sys.stdout.write(encode(OWN_SOFTWARE).decode() + "\n")
     return 0

@@ -69,6 +69,8 @@ class UpgradeTask:
         """Note that the sentinel has replaced its program for this request."""
         if request and request != self._context.membership.software.upgrade:
             self._report(request, "")
+            software = self._context.membership.software
+            self._context.membership.software = replace(software, etcd=replace(software.etcd, restarts=True))
 
     def answered(self, answer: StateCopied) -> None:
         """Take the answer of the sentinel."""

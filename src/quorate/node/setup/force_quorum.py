@@ -46,7 +46,7 @@ from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
 from quorate.node.etcd.member import etcd_binary, member_name, member_settings
 from quorate.node.etcd.member_age import blocked_member_file
-from quorate.node.etcd.release_check import unusable_etcd
+from quorate.node.etcd.release_check import check_etcd_of_node, version_of
 from quorate.node.etcd.temporary_member import PeerList, listed_by, peer_list, temporary_member_certificate
 from quorate.node.quorum.light_config import light_kind, open_light
 from quorate.node.quorum.light_state import LightNoteFile
@@ -89,8 +89,8 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
     changes until the lost voters are removed, and each removal is final.
     """
     settings = load(file_paths.settings)
-    if (problem := unusable_etcd(settings.etcd)) is not None:
-        raise Refused([problem])
+    if problems := check_etcd_of_node(file_paths, settings, plan.own.name).problems:
+        raise Refused(problems)
     folder = file_paths.run / "forcing"
     shutil.rmtree(folder, ignore_errors=True)  # temporary members of an interrupted attempt: not needed
     folder.mkdir(parents=True, mode=0o700)
@@ -190,6 +190,7 @@ async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -
     """Run this node's member and the temporary members, and end them at the end of this context."""
     timings = PROFILES[plan.replica.cluster.profile]
     binary = etcd_binary(etcd)
+    version = await in_thread(version_of, binary)
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
     tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, folder / "pki")
     jobs = [(plan.own, file_paths.store / member_name(plan.own.node))]
@@ -207,7 +208,7 @@ async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -
             log = await in_thread((folder / f"{member_name(spec.node)}.log").open, "wb")
             with log:
                 running.logs.append(Path(log.name))
-                running.processes.append(await start_owned(argv(settings, binary), output=log))
+                running.processes.append(await start_owned(argv(settings, binary, version), output=log))
         yield running
     finally:
         await asyncio.gather(*(end_owned(process, END_LIMIT_S) for process in running.processes))

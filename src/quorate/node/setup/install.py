@@ -24,7 +24,7 @@ from quorate.node.config.identity import Identity, Replica, load_identity, write
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import ARCHIVE_PREFIX
 from quorate.node.config.settings import settings_text
-from quorate.node.etcd.release_check import refused_release
+from quorate.node.etcd.release_check import check_etcd
 
 PORTS: Final = {
     "api": "api_port",
@@ -84,10 +84,9 @@ def machine_problems(file_paths: FilePaths) -> list[Problem]:
         where = str(file_paths.state)
         return [error("state_folder_in_use", where=where, folder=where, names=", ".join(found[:5]))]
     try:
-        release = refused_release(node_settings.load(file_paths.settings).etcd)
+        return [*check_etcd(node_settings.load(file_paths.settings), may_be_missing=True).problems]
     except Refused:
         return []  # `chosen_ports` reports the problems of the settings
-    return [] if release is None else [release]
 
 
 def address_problems(networks: Mapping[str, str]) -> list[Problem]:

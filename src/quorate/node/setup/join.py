@@ -23,6 +23,8 @@ from quorate.model.problems import Problem, Refused, error, has_errors, quoted
 from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.node.config.identity import Identity, Replica
 from quorate.node.config.paths import FilePaths
+from quorate.node.config.settings import load
+from quorate.node.etcd.release_check import check_etcd
 from quorate.node.keys.certificate_signer import node_files
 from quorate.node.setup.install import NodeInstallation, address_problems, chosen_ports, found, machine_problems
 from quorate.wire.join_token import BadToken, JoinToken, decode_token
@@ -69,6 +71,7 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
         addresses=options.addresses,
         release=RELEASE,
         lowest_release=LOWEST_RELEASE,
+        etcd=check_etcd(load(file_paths.settings), may_be_missing=True).version,
         api_port=ports["api_port"],
         heartbeat_port=ports["heartbeat_port"],
         client_port=ports["client_port"],

@@ -23,7 +23,8 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRecord, WitnessRequest
 from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.release_check import refused_release
+from quorate.node.config.settings import Settings
+from quorate.node.etcd.release_check import check_etcd
 from quorate.node.setup.join import load_or_make_key, read_token
 from quorate.node.witness.files import WitnessFolder, witness_records, witness_root
 from quorate.wire.join_token import JoinToken
@@ -53,8 +54,8 @@ def join_as_witness(
     problems = name_problems(name, "name", host=True) + (_address_problems(address) if check else [])
     peer_port = port if port is not None else _free_port(file_paths)
     problems += _port_problems(file_paths, peer_port)
-    if (refused := refused_release("")) is not None:
-        problems.append(refused)
+    etcd = check_etcd(Settings(), may_be_missing=True)
+    problems += etcd.problems
     token = read_token(token_text, problems)
     if token is None or problems:
         raise Refused(problems)
@@ -67,6 +68,7 @@ def join_as_witness(
         peer_port=peer_port,
         certificate_request=pki.make_request(key, name).decode(),
         release=RELEASE,
+        etcd=etcd.version,
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:

@@ -18,7 +18,6 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.program import EtcdMissing, find_binary
 from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, links_and_addresses
 from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.process.first_process import PERL
@@ -27,13 +26,12 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.node.config.identity import load_identity
 from quorate.node.config.paths import FilePaths
-from quorate.node.config.settings import Settings, load
-from quorate.node.etcd.release_check import ANSWER_LIMIT_S, parse_version, unusable_etcd
-from quorate.runtime.child_programs import ChildProgram
+from quorate.node.config.settings import load
+from quorate.node.etcd.release_check import check_etcd
 from quorate.runtime.threads import in_thread
 from quorate.schema.validation import MachineAddress, MachineFacts
 
-PROGRAMS: Final = ("podman", "virsh", "vgs", "exportfs", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
+PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
 """Programs that only some resource types need."""
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 NAME_LIMIT_S: Final = 3.0
@@ -111,19 +109,8 @@ def _software(file_paths: FilePaths) -> tuple[str, tuple[Problem, ...]]:
     except Refused as refused:
         return "", refused.problems
     problems = [] if os.access(PERL, os.X_OK) else [error("perl_missing", where=PERL, file=PERL)]
-    unusable = unusable_etcd(settings.etcd)
-    may_run = unusable is None or unusable.code != "node_file_unsafe"
-    return _etcd_release(settings) if may_run else "", (*problems, *([unusable] if unusable is not None else []))
-
-
-def _etcd_release(settings: Settings) -> str:
-    try:
-        words = (settings.etcd or str(find_binary(os.environ)), "--version")
-        ended = ChildProgram(words, limit_s=ANSWER_LIMIT_S).run_blocking()
-    except (EtcdMissing, OSError):
-        return ""
-    version = parse_version(ended.output.decode(errors="replace"))
-    return ".".join(map(str, version)) if version is not None else ""
+    etcd = check_etcd(settings)
+    return etcd.version, (*problems, *etcd.problems)
 
 
 def _machine_id() -> str:

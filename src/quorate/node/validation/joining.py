@@ -81,6 +81,7 @@ class RunningCluster(LocalValue, dict=True):
             version=facts.quorate,
             release=facts.release,
             lowest_release=facts.lowest_release,
+            etcd=facts.etcd,
         )
 
     def with_nodes(self, measured: Measurements, joining: Iterable[str], answer: JoiningAnswer | None) -> Measurements:

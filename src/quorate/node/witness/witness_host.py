@@ -20,7 +20,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.adapters.etcd.peers import Peers, PeerUnreachable, read_versions
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.listeners.unidentified_connections import (
@@ -36,6 +36,7 @@ from quorate.client.first_request import post_once
 from quorate.client.known_servers import KnownServers
 from quorate.control.nodes.join_witness import witnessed_node
 from quorate.core.authority.timings import PROFILES
+from quorate.core.membership.etcd_versions import step_problems
 from quorate.core.quorum.member_age import OlderLog
 from quorate.core.quorum.witness_host import (
     CreateMember,
@@ -50,14 +51,16 @@ from quorate.core.quorum.witness_host import (
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.etcd_versions import EtcdVersions
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import MEMBER_NAME
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessKeysRequest, WitnessRecord, WitnessStatus
 from quorate.node.config.paths import FilePaths
+from quorate.node.config.settings import Settings
 from quorate.node.context import key_prefix
 from quorate.node.etcd.member import etcd_binary
-from quorate.node.etcd.release_check import unusable_etcd
+from quorate.node.etcd.release_check import check_etcd, version_of
 from quorate.node.hardening import lock_for_process, log
 from quorate.node.log_size import keep_logs_short
 from quorate.node.processor_priority import raise_priority
@@ -230,13 +233,19 @@ class WitnessedCluster:
 
     async def _run_member(self, peers: Peers, member: int, listed: tuple[Member, ...]) -> None:
         """Run the database member until it ends, or until the task is cancelled."""
+        binary = etcd_binary(self._etcd)
+        version = await in_thread(version_of, binary)
+        for problem in step_problems(self._record.etcd, self._record.name, version):
+            self._log_once(f"{problem.what}; {problem.remedy}")
+            async with self._status_server("waiting"):
+                return await asyncio.sleep(CHECK_INTERVAL_S)
         self._log_once(f"database member {member:x} is running")
         # Nodes connect from changing addresses. So etcd checks that the cluster's own authority signed a node's
         # certificate. etcd does not compare the addresses in the certificate with the address of the node.
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._folder.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._folder.log.open("ab") as output:
-            process = await start_owned(command(settings, etcd_binary(self._etcd)), output=output)
+            process = await start_owned(command(settings, binary, version), output=output)
         try:
             status = await process.wait()
         finally:
@@ -347,7 +356,7 @@ class WitnessedCluster:
         return answer.under_way
 
     async def _learn(self, own: EtcdClient) -> None:
-        """Keep the addresses of the nodes, and the profile for the next start of the member."""
+        """Keep the addresses of the nodes, and the profile and the versions for the next start of the member."""
         prefix = key_prefix(self._record.cluster_id)
         of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()
         request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)
@@ -356,10 +365,12 @@ class WitnessedCluster:
             nodes = tuple(witnessed_node(decode(found.value, NodeSpec, found.key.decode())) for found in answer.kvs)
             answer = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
             profile = next((decode(found.value, ClusterSpec).profile for found in answer.kvs), self._record.profile)
+            running, data = read_versions((await own.page(self._own_endpoint, "/version")).encode())
         except (EtcdError, Damaged):
             return  # no member runs on this machine now, or the member has no data yet
-        if nodes and (nodes, profile) != (self._record.nodes, self._record.profile):
-            self._record = replace(self._record, nodes=nodes, profile=profile)
+        etcd = EtcdVersions(data=data, members={self._record.name: running}) if data else self._record.etcd
+        if nodes and (learned := replace(self._record, nodes=nodes, profile=profile, etcd=etcd)) != self._record:
+            self._record = learned
             with contextlib.suppress(OSError):
                 await in_thread(self._folder.write_record, self._record)
 
@@ -369,8 +380,8 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
 
     The function runs until SIGTERM. Raises Refused if this machine's etcd is missing or can lose data.
     """
-    if (problem := unusable_etcd(etcd)) is not None:
-        raise Refused([problem])
+    if problems := check_etcd(Settings(etcd=etcd)).problems:
+        raise Refused(problems)
     raise_priority()  # the database members inherit it; without it, a busy machine could cost the clusters this vote
     root = witness_root(file_paths)
     if lock_for_process(root / "lock", ALONE_LIMIT_S) is None:

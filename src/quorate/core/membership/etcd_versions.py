@@ -1,0 +1,43 @@
+"""Find the versions of etcd in the reports of nodes, and refuse steps that etcd does not survive (decision 0246)."""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.versions import software_of
+from quorate.model.etcd_versions import EtcdVersions, numbers, unsafe_step
+from quorate.model.problems import Problem, error
+
+
+def etcd_versions(view: ClusterView) -> EtcdVersions:
+    """Return the versions of all members. The members of nodes that are down count, too: they will come back."""
+    reports = {node: software_of(view, node).etcd for node in sorted(view.nodes)}
+    members = {
+        view.nodes[node].record.name: report.running
+        for node, report in reports.items()
+        if report.running and view.nodes[node].record.votes
+    }
+    coordinator = view.authority.coordinator
+    report = reports.get(coordinator.record.node) if coordinator is not None else None
+    if report is not None and report.of_quorum_resource and view.quorum_spec.votes:
+        members["the quorum resource"] = report.of_quorum_resource
+    return EtcdVersions(data=max((one.data for one in reports.values()), key=numbers, default=""), members=members)
+
+
+def step_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
+    """Return a problem if a member on this machine must not start with the version `offered`."""
+    step = unsafe_step(known, offered)
+    if step is None:
+        return []
+    steps = f"install etcd {step.install} on {machine}"
+    if step.everywhere:
+        steps += ". When all nodes and the witness host run it, go on to the next series of etcd"
+    return [
+        error("etcd_step_refused", where=f"node.{machine}", node=machine, version=offered, why=step.why, steps=steps)
+    ]
+
+
+def installed_etcd_problems(view: ClusterView, node: int) -> list[Problem]:
+    """Return a problem if the member of a node must not start with the etcd that is installed there."""
+    known = view.nodes.get(node)
+    installed = software_of(view, node).etcd.installed
+    return step_problems(etcd_versions(view), known.record.name, installed) if known is not None else []

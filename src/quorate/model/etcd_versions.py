@@ -1,0 +1,91 @@
+"""Defines what nodes know about the versions of etcd, and which change of the version etcd survives (decision 0246).
+
+A *series* is a version without its last number, such as 3.5. The data of a cluster have the format of the oldest series
+that a member runs. When all members run the next series, etcd converts the data, and there is no way back.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from quorate.model.base import LocalValue, Value
+
+Version = tuple[int, ...]
+
+LAST_STEPS: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26), (3, 6): (3, 6, 11)}
+"""The version that all members must have run before one of them leaves the series, by etcd's upgrade guides.
+
+etcd 3.5 before 3.5.26 can store a voter as a learner. Then 3.6 ends at each start (etcd issue 19557).
+"""
+
+
+class EtcdVersions(Value, frozen=True, kw_only=True):
+    """The versions of etcd in one cluster. Everything that nobody has reported is empty."""
+
+    data: str = ""
+    """The series whose format the data have."""
+    members: dict[str, str] = {}
+    """The version with which each member last ran, by the name of its node or of the quorum resource."""
+
+
+class EtcdReport(Value, frozen=True, kw_only=True):
+    """What one node reports about etcd. Everything that it does not know is empty."""
+
+    installed: str = ""
+    """The version with which the node would start its member now."""
+    running: str = ""
+    """The version with which the node's member last ran."""
+    data: str = ""
+    """The series whose format the data had then."""
+    of_quorum_resource: str = ""
+    """The version with which the member of the quorum resource last ran. Only the coordinator reports it."""
+    restarts: bool = False
+    """True from an upgrade of the node until its member runs the installed version, or turns out to keep its own."""
+
+
+class UnsafeStep(LocalValue):
+    """Why a member must not start with a version, and which version people must install first."""
+
+    why: str
+    install: str
+    """A version in words, such as `3.5.26 or a later 3.5`."""
+    everywhere: bool = False
+    """True if all members must run this version first. Otherwise only this member needs it."""
+
+
+def numbers(version: str) -> Version:
+    """Return the numbers of a version or a series, for example (3, 5, 16). Return nothing for any other text."""
+    found = re.fullmatch(r"(\d{1,4})\.(\d{1,4})(?:\.(\d{1,4}))?(?:\+\S*)?", version, re.ASCII)
+    return tuple(int(number) for number in found.groups() if number is not None) if found else ()
+
+
+def dotted(version: Version) -> str:
+    """Return a version or a series as text."""
+    return ".".join(map(str, version))
+
+
+def unsafe_step(known: EtcdVersions, offered: str) -> UnsafeStep | None:
+    """Return why a member of this cluster must not start with the version `offered`.
+
+    Return None if it may, and also if one of the versions is not known.
+    """
+    series, data = numbers(offered)[:2], numbers(known.data)[:2]
+    if not series or not data or series == data:
+        return None
+    if series < data:
+        return UnsafeStep(f"it cannot read the data of the cluster, which are those of etcd {known.data}", _of(data))
+    following = (data[0], data[1] + 1)
+    if series > following:
+        why = f"the data of the cluster are those of etcd {known.data}, and etcd cannot skip {dotted(following)}"
+        return UnsafeStep(why, _of(following), everywhere=True)
+    needed = LAST_STEPS.get(data, ())
+    if older := [f"{name} has {one}" for name, one in sorted(known.members.items()) if () < numbers(one) < needed]:
+        why = f"all members must first run {dotted(needed)} or later, but {', '.join(older)}"
+        return UnsafeStep(why, _of(data), everywhere=True)
+    return None
+
+
+def _of(series: Version) -> str:
+    """Return the versions of a series from which the next step is possible, in words."""
+    return f"{dotted(LAST_STEPS[series])} or a later {dotted(series)}" if series in LAST_STEPS else dotted(series)

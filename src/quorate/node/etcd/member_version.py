@@ -1,0 +1,152 @@
+"""Report the versions of etcd, and restart this node's member with the installed one after an upgrade (decision 0246).
+
+The node also keeps the versions of all members in a file. A node that starts compares its etcd with this file, before
+etcd touches the data.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.peers import Peers, PeerUnreachable, read_versions
+from quorate.adapters.etcd.program import EtcdMissing
+from quorate.core.member_timings import can_spare, is_changing
+from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
+from quorate.core.membership.versions import software_of
+from quorate.model.base import encode, replace
+from quorate.model.etcd_versions import EtcdReport, numbers
+from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.node.config.identity import write_file
+from quorate.node.context import NodeContext
+from quorate.node.etcd.member import LocalMember, etcd_binary
+from quorate.node.etcd.release_check import check_version, load_versions, version_of
+from quorate.node.log import log
+from quorate.node.store_client import tls_context
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
+from quorate.wire.sentinel_channel import RestartProcess
+
+CHECK_INTERVAL_S: Final = 1.0
+INSTALLED_INTERVAL_S: Final = 5.0
+"""Seconds between two looks at the file of the program."""
+QUIET_INTERVAL_S: Final = 60.0
+"""Seconds between two questions to the members while all nodes run what they have installed."""
+
+
+class MemberVersionTask:
+    """Keeps `Software.etcd` of this node up to date."""
+
+    def __init__(self, context: NodeContext, member: LocalMember) -> None:
+        self._context, self._view, self._member = context, context.view, member
+        self._file: tuple[Path, int, int] | None = None
+        """The program whose version is known: its path, its inode and the time of its last change."""
+        self._look_at_s = self._ask_at_s = 0.0
+        self._asked_pid = 0
+        """The process of the member that gave the last answer."""
+        self._ended_pid = 0
+        """The process of the member that this task has told to end."""
+        self._saved = load_versions(context.file_paths.etcd_versions)
+
+    @property
+    def _report(self) -> EtcdReport:
+        return self._context.membership.software.etcd
+
+    def _tell(self, report: EtcdReport) -> None:
+        membership = self._context.membership
+        membership.software = replace(membership.software, etcd=report)
+
+    async def run(self) -> None:
+        """Check every second if something is due."""
+        while True:
+            await self.step(boot_time_s())
+            await self._context.rest(CHECK_INTERVAL_S)
+
+    async def step(self, now_s: float) -> None:
+        """Do what is due."""
+        context, pid = self._context, self._context.processes.get("etcd", 0)
+        if now_s >= self._look_at_s:
+            self._look_at_s = now_s + INSTALLED_INTERVAL_S
+            with contextlib.suppress(EtcdMissing, OSError):  # a package is being replaced
+                await self._look_at_program()
+            if self._is_unsettled():
+                self._ask_at_s = now_s
+        if context.replica_updated_at and (pid not in {0, self._asked_pid} or now_s >= self._ask_at_s):
+            self._ask_at_s = now_s + QUIET_INTERVAL_S
+            await self._ask_own_member(pid)
+            await self._ask_quorum_resource()
+        if self._report.restarts and context.is_up() and software_of(self._view, context.node).etcd == self._report:
+            await self._restart(pid)
+        await self._save()
+
+    def _is_unsettled(self) -> bool:
+        """Return True if a member or the format of the data may change soon, or is not known yet."""
+        known, installed = etcd_versions(self._view), self._report.installed
+        return {*known.members.values()} != {installed} or numbers(known.data) != numbers(installed)[:2]
+
+    async def _look_at_program(self) -> None:
+        def identify() -> tuple[Path, int, int]:
+            binary = etcd_binary(self._context.settings.etcd)
+            return binary, (found := binary.stat()).st_ino, found.st_ctime_ns
+
+        if (file := await in_thread(identify)) != self._file and (version := await in_thread(version_of, file[0])):
+            self._file = file
+            self._tell(replace(self._report, installed=version))
+
+    async def _ask_own_member(self, pid: int) -> None:
+        client, endpoint = self._context.etcd_client, self._context.own_member_url()
+        with contextlib.suppress(EtcdError):
+            if endpoint and (await client.status(endpoint)).leader:
+                running, data = read_versions((await client.page(endpoint, "/version")).encode())
+                self._asked_pid = pid
+                self._tell(replace(self._report, running=running, data=data))
+
+    async def _ask_quorum_resource(self) -> None:
+        context = self._context
+        urls = [url for one in context.store_members if one.name == MEMBER_NAME for url in one.peerURLs]
+        if urls and context.leads():
+            async with contextlib.aclosing(Peers(await in_thread(tls_context, context.file_paths.pki))) as peers:
+                with contextlib.suppress(PeerUnreachable):
+                    if version := (await peers.ask(urls[0].removeprefix("https://"))).etcd:
+                        self._tell(replace(self._report, of_quorum_resource=version))
+
+    async def _restart(self, pid: int) -> None:
+        """Restart the member with the installed version, or end the wait for that. No other node upgrades meanwhile."""
+        context, view, report = self._context, self._view, self._report
+        has_member = bool(context.own_member_url())
+        if self._file is None or (has_member and (pid != self._asked_pid or pid == self._ended_pid)):
+            return  # the versions are not known yet, or the member is restarting
+        may_restart = (
+            has_member
+            and not self._ended_pid
+            and report.installed != report.running
+            and not check_version(report.installed, untested=context.settings.allow_untested_etcd)
+            and not installed_etcd_problems(view, context.node)
+            and can_spare(view, context.node)
+            and not is_changing(view)
+            and not (context.report is None or context.report.silent)
+            and await self._do_others_answer()
+        )
+        if may_restart and self._member.start_existing(context.own_spec(), context.nodes()):
+            log.info("upgrade", detail=f"the database member restarts with etcd {report.installed}")
+            context.send_to_sentinel(RestartProcess("etcd"))
+            self._ended_pid = pid
+        else:
+            self._ended_pid = 0
+            self._tell(replace(report, restarts=False))
+
+    async def _do_others_answer(self) -> bool:
+        """Ask the other members now. The database says only after 8 s that one of them fails."""
+        try:
+            urls = self._context.other_member_urls().values()
+            return all([(await self._context.etcd_client.status(url)).leader for url in urls])
+        except EtcdError:
+            return False
+
+    async def _save(self) -> None:
+        if self._context.is_up() and (known := etcd_versions(self._view)) != self._saved and known.data:
+            with contextlib.suppress(OSError):  # other parts report a full disk
+                await in_thread(write_file, self._context.file_paths.etcd_versions, encode(known))
+                self._saved = known
