@@ -13,6 +13,7 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 
 from quorate.api import text_views
+from quorate.cli.exit_statuses import Exit
 from quorate.model import keys
 from quorate.model.resources.workload import GroupFact, ResourceFact
 from quorate.start import PATHS
@@ -133,3 +134,29 @@ def test_status_command_ends_quietly_if_nobody_reads_its_output(line: CommandLin
     )  # fmt: skip
     os.close(writing)
     assert (done.returncode, done.stderr) == (1, b"")
+
+
+LISTING = "import atexit, sys; atexit.register(lambda: print(*sys.modules, file=sys.stderr)); " + START
+EVERYDAY = (
+    *("status --check", "group show web", "group set web priority=2000 --preview", "group move web --preview"),
+    *("group list web", "resource show site", "resource set site restart_threshold=2 --preview"),
+    *("node show node1", "explain group web", "history list", "incident list"),
+)
+LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions"}
+SLOW = (
+    *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
+    *("quorate.api", "quorate.control", "quorate.node.service", "quorate.resources", "quorate.sdk"),
+)
+MOST_OWN_MODULES = 125
+
+
+@pytest.mark.parametrize("words", EVERYDAY)
+def test_everyday_command_loads_only_what_it_needs(line: CommandLine, words: str) -> None:
+    """Loading takes nearly all the time of a command. `bench/cli.py` measures that time."""
+    at_start = run(line, "import sys; print(*sys.modules)", "")[1].decode().split()
+    status, _, listed = run(line, LISTING, words)
+    assert status != Exit.REFUSED, listed
+    loaded = set(listed.decode().splitlines()[-1].split()).difference(at_start)
+    assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= LIBRARIES
+    assert loaded.isdisjoint(SLOW), loaded.intersection(SLOW)
+    assert sum(name.startswith("quorate.") for name in loaded) <= MOST_OWN_MODULES

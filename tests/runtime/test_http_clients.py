@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import dataclasses
 import gc
 import gzip
+import itertools
 import os
 import select
 import socket
@@ -123,3 +125,49 @@ def test_connection_that_is_reset_before_tls_leaves_no_socket_open(
         with pytest.raises(OSError, match="Bad file descriptor"):
             os.fstat(made[0])
     assert not raised.value.was_sent
+
+
+CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [OK + b"content-LENGTH: 3\r\n\r\nabc", CHUNKED + b"1;x=y\r\na\r\n2\r\nbc\r\n0\r\nLast: 1\r\n\r\n", OK + b"\r\nabc"],
+    ids=["length", "chunks", "until the end"],
+)
+async def test_answer_is_read_in_each_of_its_forms(send: Send, answer: bytes) -> None:
+    with UnfriendlyServer(lambda: [answer], hangs_up=True) as server:
+        assert await send(get(server)) == HttpAnswer(200, b"abc")
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        b"",
+        OK + b"Content-Le",
+        OK + b"Content-Length: 4\r\n\r\nabc",
+        OK + b"Content-Length: -1\r\n\r\nabc",
+        CHUNKED + b"3\r\nabc\r\n",
+        CHUNKED + b"3\r\nab",
+        CHUNKED + b"-1\r\nabc\r\n0\r\n\r\n",
+        CHUNKED + b"2\r\nabc\r\n0\r\n\r\n",
+    ],
+)
+async def test_answer_that_is_cut_off_or_damaged_is_no_answer(send: Send, answer: bytes) -> None:
+    with UnfriendlyServer(lambda: [answer], hangs_up=True) as server, pytest.raises(NoAnswer):
+        await send(get(server))
+
+
+@pytest.mark.parametrize("part", [b"x" * 1000, b"A: b\r\n" * 100], ids=["one line", "many lines"])
+async def test_head_without_end_is_refused(send: Send, part: bytes) -> None:
+    with (
+        UnfriendlyServer(lambda: itertools.chain([OK], itertools.repeat(part))) as server,
+        pytest.raises(NoAnswer) as raised,
+    ):
+        await send(get(server))
+    assert not raised.value.is_late
+
+
+async def test_header_cannot_add_lines_to_a_request(send: Send) -> None:
+    with UnfriendlyServer(lambda: [OK + b"\r\n"], hangs_up=True) as server, pytest.raises(NoAnswer):
+        await send(dataclasses.replace(get(server), headers={"last-event-id": "1\r\nOther: 2"}))

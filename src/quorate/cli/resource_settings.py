@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.property_values import given_properties, secret_properties
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
-from quorate.model.resources.properties import PropertyDefinition
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 
 if TYPE_CHECKING:
     from quorate.cli.session import Session
@@ -34,15 +34,28 @@ def common_options(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
-def finder_of_type(type_name: str) -> Callable[[str], PropertyDefinition | None]:
-    """Return the function that finds the properties of a type.
+def finder_of_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
+    """Return the function that finds the properties of a type, with their names and kinds.
 
-    If this machine lacks the type, the function finds nothing.
+    The cluster is asked first, because the code of a type loads slowly. It shows only installed types, and so not a
+    unit that the answering node lacks. If this machine does not know the type either, the function finds nothing.
     """
-    from quorate.node.service.resource_types import InstalledTypes
+    from quorate.model.problems import Refused
+    from quorate.schema.resource_types import TypeView
 
-    manifest = InstalledTypes().find(type_name)
-    return manifest.find if manifest is not None else lambda _: None
+    try:
+        shown = session.fetch(TypeView, "resource-types", type_name)
+    except Refused:
+        from quorate.node.service.resource_types import InstalledTypes
+
+        manifest = InstalledTypes().find(type_name)
+        return manifest.find if manifest is not None else lambda _: None
+    known = {
+        name.casefold(): PropertyDefinition(name=one.name, kind=PropertyKind(one.kind), words="", secret=one.secret)
+        for one in shown.properties
+        for name in (one.reference_alias, one.name)
+    }
+    return lambda name: known.get(name.casefold()) if name else None
 
 
 def finder_of(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
@@ -57,7 +70,7 @@ def finder_of(session: Session, name: str) -> Callable[[str], PropertyDefinition
         present = session.fetch(ResourceView, "resources", name)
     except Refused:
         return lambda _: None  # the request that sets the properties reports this error together with all other errors
-    return finder_of_type(present.type)
+    return finder_of_type(session, present.type)
 
 
 def resource_properties(

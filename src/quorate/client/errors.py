@@ -19,6 +19,8 @@ from collections.abc import Iterable
 
 from quorate.model.problems import Problem
 
+UNKNOWN_KEY = "the saved profile does not know the key of the machine that answers"
+
 
 class CallFailed(Exception):
     """The base class of all failures of a request, except refusals."""

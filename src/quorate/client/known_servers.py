@@ -9,13 +9,11 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Iterable
-from typing import Final
 
 from quorate.certificates import read_certificate
+from quorate.client.errors import UNKNOWN_KEY
 from quorate.runtime.overriding import override
 from quorate.runtime.tls_socket import TlsSocket
-
-UNKNOWN_KEY: Final = "the saved profile does not know the key of the machine that answers"
 
 
 class _KnownServer(TlsSocket):

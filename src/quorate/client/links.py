@@ -10,12 +10,11 @@ import contextlib
 import socket
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
-from http import HTTPStatus
 from typing import Any, Final, Protocol
 
 from quorate.client.answers import Answer, raise_problems
 from quorate.client.endpoints import Endpoint
-from quorate.client.known_servers import UNKNOWN_KEY, KnownServers
+from quorate.client.errors import UNKNOWN_KEY
 from quorate.model.base import LocalValue
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoAnswer
@@ -115,7 +114,7 @@ class BlockingLink:
         with losses(), self._http.stream(request.to(self._url)) as (status, chunks):
             for chunk in chunks:
                 for line in lines.split(chunk):
-                    if status == HTTPStatus.OK:
+                    if status == 200:
                         yield line
         raise_problems(Answer(status, lines.rest))
 
@@ -161,6 +160,8 @@ def transport_options(endpoint: Endpoint) -> dict[str, Any]:
     """Return the arguments for an HTTP client that connects to this endpoint."""
     if endpoint.socket is not None:
         return {"uds": str(endpoint.socket), "tls": None}
+    from quorate.client.known_servers import KnownServers  # TLS loads slowly
+
     assert endpoint.profile is not None
     assert endpoint.profile_folder is not None
     context = KnownServers.with_keys(endpoint.profile.servers)

@@ -1,29 +1,30 @@
-"""Send HTTP requests straight to a node, with Python's own library (docs/decisions/0239).
+"""Send HTTP requests straight to a node, without a library (docs/decisions/0239).
 
-Every command sends such a request, and the library of `http_clients` needs longer to load than all the rest of it.
+Every command sends such a request, and would spend much of its time on loading a library for HTTP or TLS.
 """
 
 from __future__ import annotations
 
 import contextlib
-import http.client
 import io
+import re
 import select
 import socket
-import ssl
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode, urlsplit
 
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.http_requests import HttpAnswer, HttpRequest, NoAnswer, SocketOptions, wants_more
 from quorate.runtime.overriding import override
-from quorate.runtime.tls_socket import without_leak
 
 if TYPE_CHECKING:
+    import ssl
+
     from _typeshed import WriteableBuffer
 
 PART_BYTES: Final = 1 << 16
+MOST_HEADERS: Final = 100
 KEEP_S: Final = 4.0
 """How long an unused connection is used again. The server could close an older one just when a request is sent."""
 
@@ -33,9 +34,6 @@ class _Reader(io.RawIOBase):
 
     def __init__(self, connection: socket.socket, silence_s: float, end_s: float) -> None:
         self._connection, self._silence_s, self._end_s = connection, silence_s, end_s
-
-    def makefile(self, _: str) -> io.BufferedReader:
-        return io.BufferedReader(self)
 
     @override
     def readable(self) -> bool:
@@ -49,13 +47,60 @@ class _Reader(io.RawIOBase):
         return self._connection.recv_into(buffer)
 
 
+class _Answer:
+    """An answer whose head has been read. All methods raise ValueError if it is damaged or cut off."""
+
+    def __init__(self, reader: _Reader) -> None:
+        self._file = io.BufferedReader(reader)
+        self.status = int(self._line(r"HTTP/1\.[01] ([2-5][0-9][0-9])( .*)?"))
+        self._headers = self._read_headers()
+        self.leaves_connection_usable = False
+
+    def parts(self) -> Iterator[bytes]:
+        """Yield the parts of the body as they arrive."""
+        if self._headers.get("transfer-encoding") == "chunked":
+            while size := int(self._line(r"([0-9a-fA-F]+)(;.*)?"), 16):
+                yield from self._exactly(size)
+                self._line("()")
+            self._read_headers()
+        elif "content-length" in self._headers:
+            yield from self._exactly(int(self._headers["content-length"]))
+        elif self.status not in {204, 304}:
+            yield from iter(lambda: self._file.read1(PART_BYTES), b"")
+            return
+        self.leaves_connection_usable = "close" not in self._headers.get("connection", "")
+
+    def _exactly(self, size: int) -> Iterator[bytes]:
+        while size:
+            if size < 0 or not (part := self._file.read1(min(size, PART_BYTES))):
+                raise ValueError("the answer is incomplete")
+            size -= len(part)
+            yield part
+
+    def _read_headers(self) -> dict[str, str]:
+        headers: dict[str, str] = {}
+        for _ in range(MOST_HEADERS):
+            if not (line := self._line("(.*)")):
+                return headers
+            name, _, value = line.lower().partition(":")
+            headers[name] = value.strip()
+        raise ValueError("the answer has too many headers")
+
+    def _line(self, form: str) -> str:
+        """Read a line that must have this form, and return the first group of the form."""
+        line = self._file.readline(PART_BYTES).decode("latin-1")
+        if (found := re.fullmatch(form + r"\r\n", line)) is None:
+            raise ValueError("the answer is not valid HTTP" if line else "the server has closed the connection")
+        return found[1]
+
+
 class DirectHttpClient:
     """A blocking client for one server. `uds` is the path of its Unix socket. Call `close` after use."""
 
     def __init__(
         self, tls: ssl.SSLContext | None, *, uds: str | None = None, socket_options: SocketOptions = ()
     ) -> None:
-        self._tls, self._uds, self._options = tls and without_leak(tls), uds, socket_options
+        self._tls, self._uds, self._options = tls, uds, socket_options
         self._unused: list[tuple[socket.socket, float]] = []
 
     def close(self) -> None:
@@ -81,11 +126,9 @@ class DirectHttpClient:
             with _failures(was_sent=True):
                 connection.settimeout(silence_s)
                 _write(connection, request)
-                reader: Any = _Reader(connection, silence_s, end_s)
-                with http.client.HTTPResponse(reader, method=request.method) as answer:
-                    answer.begin()
-                    yield answer.status, _parts(answer)
-                    is_kept = answer.isclosed() and not answer.will_close
+                answer = _Answer(_Reader(connection, silence_s, end_s))
+                yield answer.status, answer.parts()
+                is_kept = answer.leaves_connection_usable
         finally:
             if is_kept:
                 self._unused.append((connection, boot_time_s()))
@@ -111,13 +154,16 @@ class DirectHttpClient:
                 connection.settimeout(limit_s)
                 connection.connect(self._uds)
             else:
-                port = url.port or (http.client.HTTPS_PORT if url.scheme == "https" else http.client.HTTP_PORT)
+                port = url.port or (443 if url.scheme == "https" else 80)
                 connection = failing.enter_context(socket.create_connection((url.hostname, port), limit_s))
                 for option in ((socket.IPPROTO_TCP, socket.TCP_NODELAY, 1), *self._options):
                     connection.setsockopt(*option)
                 if url.scheme == "https":
+                    from quorate.runtime.tls_socket import without_leak
+
                     assert self._tls is not None
-                    connection = self._tls.wrap_socket(connection, server_hostname=request.server_name or url.hostname)
+                    name = request.server_name or url.hostname
+                    connection = without_leak(self._tls).wrap_socket(connection, server_hostname=name)
             failing.pop_all()
         return connection
 
@@ -125,27 +171,23 @@ class DirectHttpClient:
 def _write(connection: socket.socket, request: HttpRequest) -> None:
     url = urlsplit(request.url)
     query = "&".join(filter(None, (url.query, urlencode(request.query or {}))))
-    writer = http.client.HTTPConnection(url.netloc)
-    writer.sock = connection
-    # A server that refuses a large request says why, and then closes the connection.
-    with contextlib.suppress(BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
-        writer.request(
-            request.method, (url.path or "/") + f"?{query}" * bool(query), request.body, dict(request.headers)
-        )
-
-
-def _parts(answer: http.client.HTTPResponse) -> Iterator[bytes]:
-    while part := answer.read1(PART_BYTES):
-        yield part
-    if answer.length:
-        raise http.client.IncompleteRead(b"", answer.length)
-    answer.close()
+    target, body = (url.path or "/") + f"?{query}" * bool(query), request.body or b""
+    headers = {"Host": url.netloc, "Accept-Encoding": "identity", "Content-Length": len(body), **request.headers}
+    lines = [f"{request.method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items())]
+    if not all(line.isprintable() for line in lines):
+        raise ValueError("the request contains a control character")
+    try:
+        connection.sendall("\r\n".join((*lines, "", "")).encode("ascii") + body)
+    except TimeoutError:
+        raise
+    except OSError:
+        return  # a server that refuses a large request says why, and then closes the connection
 
 
 @contextlib.contextmanager
 def _failures(*, was_sent: bool) -> Iterator[None]:
     try:
         yield
-    except (http.client.HTTPException, OSError, ValueError) as problem:
+    except (OSError, ValueError) as problem:
         is_late = isinstance(problem, TimeoutError)
         raise NoAnswer(str(problem) or "no answer", was_sent=was_sent, is_late=is_late) from problem

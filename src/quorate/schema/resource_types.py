@@ -37,6 +37,8 @@ class TypePropertyView(Value, frozen=True, kw_only=True):
     unit: str = ""
     secret: bool = False
     """True if the cluster stores the value encrypted, and shows it to nobody."""
+    reference_alias: str = ""
+    """The name of the property in WSFC, which is also accepted."""
 
 
 class TypeView(Value, frozen=True, kw_only=True):

@@ -27,10 +27,15 @@ def flooding(start: bytes, part: bytes = b"x" * 65_536) -> Iterator[bytes]:
 
 
 class UnfriendlyServer:
-    """Sends `answer()` to each client, one after the other. A server that `speaks_first` waits for no request."""
+    """Sends `answer()` to each client, one after the other.
 
-    def __init__(self, answer: Callable[[], Iterable[bytes]], *, speaks_first: bool = False) -> None:
-        self._answer, self._speaks_first = answer, speaks_first
+    A server that `speaks_first` waits for no request. A server that `hangs_up` ends the connection after its answer.
+    """
+
+    def __init__(
+        self, answer: Callable[[], Iterable[bytes]], *, speaks_first: bool = False, hangs_up: bool = False
+    ) -> None:
+        self._answer, self._speaks_first, self._hangs_up = answer, speaks_first, hangs_up
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
@@ -55,6 +60,6 @@ class UnfriendlyServer:
                     for part in self._answer():
                         connection.sendall(part)
                         self.sent_bytes += len(part)
-                    while connection.recv(65_536):
+                    while not self._hangs_up and connection.recv(65_536):
                         pass
                 self.client_has_left.set()

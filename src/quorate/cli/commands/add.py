@@ -83,7 +83,7 @@ def add(
     answers |= {NODE + node: "first" for node in split_names(preferred)}
     owners = split_names(possible_owner)
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
-    resources = _with_properties(resources, properties, secrets)
+    resources = _with_properties(session, resources, properties, secrets)
     found = tuple(one for resource in resources for one in node_warnings(session, question_about(resource)))
     if not (no_start or session.preview):
         is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
@@ -124,7 +124,7 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
 
 
 def _with_properties(
-    resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
+    session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
 ) -> tuple[NewResource, ...]:
     """Return the resources, of which the server has these properties. Without a server, the disk has them."""
     from quorate.cli.resource_settings import finder_of_type, resource_properties
@@ -132,7 +132,7 @@ def _with_properties(
     from quorate.output.service_templates import SERVER
 
     main = next((one for one in resources if one.name == SERVER), resources[0])
-    private, common = resource_properties(properties, secrets, {}, finder_of_type(main.type))
+    private, common = resource_properties(properties, secrets, {}, finder_of_type(session, main.type))
     changed = replace(
         main,
         properties=main.properties | private,

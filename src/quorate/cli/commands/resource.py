@@ -111,7 +111,7 @@ def create(
     from quorate.schema.can_run import question_about
     from quorate.schema.resources import NewResource
 
-    private, shared = resource_properties(properties, secrets, common, finder_of_type(type_name))
+    private, shared = resource_properties(properties, secrets, common, finder_of_type(session, type_name))
     request = NewResource(
         name=name,
         group=group,
@@ -195,7 +195,7 @@ def set_properties(
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
     present = session.fetch(ResourceView, "resources", name)
-    find = finder_of_type(present.type)
+    find = finder_of_type(session, present.type)
     private, shared = resource_properties(properties, secrets, common, find)
     request = ResourceChange(
         properties=private,

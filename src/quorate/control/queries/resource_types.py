@@ -81,4 +81,5 @@ def _property_view(definition: PropertyDefinition) -> TypePropertyView:
         choices=definition.choices,
         unit=definition.unit,
         secret=definition.secret,
+        reference_alias=definition.reference_alias,
     )
