@@ -9,7 +9,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from quorate.cli.main import main
 from quorate.cli.wait_for_service import ASK_AGAIN_S, START_LIMIT_S, wait_for_service
 from quorate.client.endpoints import local_socket
 from quorate.node.config.paths import FilePaths
@@ -83,3 +85,16 @@ def test_command_for_another_endpoint_does_not_use_the_local_socket(
         with monkeypatch.context() as elsewhere:
             elsewhere.setenv(name, "alpha")
             assert local_socket() is None
+
+
+@pytest.mark.parametrize("left_over", [False, True], ids=["stopped", "killed"])
+def test_command_on_a_node_without_a_service_says_what_to_do(file_paths: FilePaths, left_over: bool) -> None:
+    file_paths.state.mkdir(parents=True)
+    file_paths.identity.touch()
+    if left_over:
+        with socket.socket(socket.AF_UNIX) as former:
+            former.bind(str(file_paths.service_socket))
+    told = CliRunner().invoke(main, ["group", "list"], env={"QUORATE_ROOT": str(file_paths.root)})
+    assert (told.exit_code, "[service_not_answering" in told.stderr) == (4, True), told.stderr
+    assert "on another node" in told.stderr
+    assert "systemctl start quorate" in told.stderr

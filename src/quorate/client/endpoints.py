@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import errno
 import os
 import time
 from collections.abc import Mapping
@@ -43,7 +44,11 @@ def local_socket(given: str = "") -> Path | None:
     """Return the socket of this machine's service. Return None if the user chose another endpoint or a profile."""
     if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(PROFILE_ENVIRONMENT):
         return None
-    return Path(os.environ.get("QUORATE_ROOT", "/")) / "run/quorate/service.sock"
+    return _root() / "run/quorate/service.sock"
+
+
+def _root() -> Path:
+    return Path(os.environ.get("QUORATE_ROOT", "/"))
 
 
 def find_endpoints(given: str = "") -> list[Endpoint]:
@@ -64,6 +69,8 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(chosen), known=known)])
     if profiles:
         raise NoConnection([error("several_profiles", known=", ".join(profiles))])
+    if os.path.exists(_root() / "var/lib/quorate/identity.json"):  # noqa: PTH110 - `Path.exists` can raise
+        raise NoConnection([error("service_not_answering", problem=f"{local} is missing")])
     raise NoConnection([error("no_cluster_here", socket=local)])
 
 
@@ -146,5 +153,11 @@ def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Pro
             begin, end = read_certificate(base64.b64decode(profile.certificate.split("-----")[2])).period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
+    local = local_socket()
+    if local is not None and [one.socket for one in endpoints] == [local]:
+        problem = why.removeprefix(f"{endpoints[0].words}: ")
+        if os.strerror(errno.EACCES) in problem:
+            return error("no_permission", file=local, problem=problem)
+        return error("service_not_answering", problem=problem)
     tried = ", ".join(endpoint.words for endpoint in endpoints)
     return error("no_connection", where="endpoint", endpoints=tried, problem=why)

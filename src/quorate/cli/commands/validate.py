@@ -152,7 +152,7 @@ def _knows_cluster(endpoint: str) -> bool:
     try:
         return bool(find_endpoints(endpoint))
     except NoConnection as failure:
-        if any(problem.code != "no_cluster_here" for problem in failure.problems):
+        if any(problem.code not in {"no_cluster_here", "service_not_answering"} for problem in failure.problems):
             raise
         return False
 

@@ -178,8 +178,8 @@ PROBLEMS: Final[Messages] = {
     "no_cluster_here": Message(
         "no service runs on this machine ({socket} is missing), and no profile is saved",
         cause="A command uses the service of this machine, or a saved profile with the address of a cluster.",
-        remedy="start the node (systemctl start quorate), make this machine a node (quorate cluster create, or "
-        "quorate node join), or give the address of a node: --endpoint https://ADDRESS:7400",
+        remedy="run the command as root on a node, make this machine a node (quorate cluster create, or quorate node "
+        "join), or give the address of a node: --endpoint https://ADDRESS:7400",
     ),
     "clock_outside_certificate": Message(
         "the clock of this machine shows {now}, but the certificates of the cluster are valid from {begin} to {end}",
@@ -200,7 +200,14 @@ PROBLEMS: Final[Messages] = {
     "no_connection": Message(
         "no answer from {endpoints}: {problem}",
         cause="The client tried these endpoints one after the other. Nothing was changed.",
-        remedy="check that the service of the node runs, and that this user has access",
+        remedy="check on these nodes that they run (quorate node state), and that no firewall blocks the port",
+    ),
+    "service_not_answering": Message(
+        "the service of this node does not answer ({problem}); the other nodes may still work",
+        cause="The node is stopped, or its service has ended or hangs. Other nodes accept a command from this machine "
+        "only with a saved profile and --endpoint. Nothing was changed.",
+        remedy="run the command on another node. To see if this node runs: quorate node state. To start it: systemctl "
+        "start quorate. If it runs, it restarts its service by itself; its log says why: journalctl -u quorate",
     ),
     "server_key_unknown": Message(
         "{endpoint} answers, but the saved profile does not know the key of this machine",
