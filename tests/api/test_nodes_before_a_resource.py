@@ -128,3 +128,14 @@ def test_alert_command_and_backup_folder_that_a_user_can_redirect_get_a_warning(
     ):
         nodes.line.run(*words)
         assert ("path_unsafe" in nodes.line.printed[-1]) == warns, words
+
+
+def test_add_changes_nothing_if_no_node_can_have_the_address(nodes: TwoNodes) -> None:
+    through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
+    add = ("add", "shop", "--program", "/bin/true", "user=root", "--address", "192.0.2.10/24", "--no-start", *through)
+    for world in nodes.worlds:
+        world.checks["ip_address"] = check("interface_exists", "an interface works", "address", passed=False)
+    assert "an interface works on no node that is up [address_on_no_node" in nodes.line.run(*add, status=2)
+    assert "shop" not in nodes.line.run("group", "list")
+    nodes.worlds[1].checks["ip_address"] = check("interface_exists", "an interface works", "address", passed=True)
+    nodes.line.run(*add)

@@ -179,6 +179,7 @@ def test_address_is_free_until_another_machine_uses_it(cable: tuple[Namespace, N
         return {one["code"]: (one["passed"], one.get("reason", "")) for one in json.loads(done.stdout)["checks"]}
 
     assert ask(ADDRESS) == {"interface_exists": (True, ""), "address_free": (True, "")}
+    assert "is the broadcast address of" in ask(f"{ADDRESS.rpartition('.')[0]}.255")["interface_exists"][1]
     run("ip", "-n", client.name, "addr", "add", f"{ADDRESS}/24", "dev", "link0")
     passed, reason = ask(ADDRESS)["address_free"]
     assert not passed

@@ -24,13 +24,14 @@ def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> Change
     return replace(changed, warnings=(*found, *others))
 
 
-def node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, ...]:
+def node_warnings(session: Session, question: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
     """Ask the nodes if they could run a resource. Return what they lack.
 
-    Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why.
+    Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why. With
+    `needs_address`, raise Refused if all nodes say that they cannot have the address of the resource.
     """
     from quorate.client.errors import NotNow, OutcomeUnknown
-    from quorate.model.problems import Refused, warning
+    from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE
     from quorate.schema.can_run import CanRunAnswer
 
@@ -38,6 +39,9 @@ def node_warnings(session: Session, question: CanRunRequest) -> tuple[Problem, .
         answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
     except (Refused, NotNow, OutcomeUnknown):
         return ()
+    for one in answer.checks if needs_address and not answer.silent else ():
+        if one.code == "interface_exists" and not one.passed_on:
+            raise Refused([error("address_on_no_node", where="--address", finding=one.what)])
     found = [
         warning("path_unsafe_on_nodes", where=f"properties.{one.property}", finding=one.what)
         if one.code == PATH_SAFE

@@ -19,6 +19,7 @@ import msgspec
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass
+from quorate.model.resources.subnets import reserved_as
 from quorate.resources.shared_properties import ms_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
@@ -140,8 +141,9 @@ class IpAddress(ResourceType):
         words = f"a network interface for {settings.address}{f'/{bits}' if bits else ''} works"
         try:
             address = self._find_interface(settings)
-        except ResourceProblem:
-            return (NodeCheck(code="interface_exists", words=words, passed=False, property="address"),)
+        except ResourceProblem as problem:
+            reason = "" if isinstance(problem, MissingForNow) else str(problem)
+            return (NodeCheck(code="interface_exists", words=words, passed=False, reason=reason, property="address"),)
         found = NodeCheck(code="interface_exists", words=words, passed=True, property="address")
         if not settings.probe_limit_ms:
             return (found,)
@@ -264,9 +266,12 @@ class IpAddress(ResourceType):
         if bits > address.max_prefixlen:
             raise CannotComeOnlineAnywhere(f"prefix_length {bits} is too long for {address}")
         try:
-            return self.context.addresses.find_interface(settings.address, bits, settings.network)
+            found = self.context.addresses.find_interface(settings.address, bits, settings.network)
         except NoInterface as problem:
             raise MissingForNow(str(problem)) from problem
+        if use := reserved_as(found.address, f"{found.address}/{found.prefix_length}"):
+            raise ResourceFailed(f"{found.address} is {use}")
+        return found
 
     async def _probe(self, address: ServiceAddress, limit_ms: int) -> tuple[str | None, float]:
         """Return the hardware address of the machine that has the address, and the time of this result."""

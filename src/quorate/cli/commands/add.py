@@ -84,7 +84,8 @@ def add(
     owners = split_names(possible_owner)
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, properties, secrets)
-    found = tuple(one for resource in resources for one in node_warnings(session, question_about(resource)))
+    questions = map(question_about, resources)
+    found = tuple(one for question in questions for one in node_warnings(session, question, needs_address=True))
     if not (no_start or session.preview):
         is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
         session.wait_s = FIRST_START_S if is_usual else session.timeout_s

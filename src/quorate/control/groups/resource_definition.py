@@ -46,6 +46,7 @@ from quorate.model.resources.resource_type import (
     read_properties,
     secret_values,
 )
+from quorate.model.resources.subnets import reserved_as
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
 from quorate.model.secret_mask import SecretMask
@@ -245,7 +246,7 @@ def change_resource(
 
 
 def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    checks = (_node_address_problems, _data_folder_problems, _port_problems)
+    checks = (_address_problems, _data_folder_problems, _port_problems)
     return [problem for check in checks for problem in check(view, manifest, spec)]
 
 
@@ -282,19 +283,26 @@ def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceS
     ]
 
 
-def _node_address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each address of the resource that belongs to a node.
+def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+    """Return a problem for each address of the resource that belongs to a node, or to a subnet as a whole.
 
-    The resource would move this address to other nodes, and remove it from its own node.
+    The resource would move the address of a node to other nodes, and remove it from its own node.
     """
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type does not bring addresses online, but only names them
     owners = {ip_address(own): known.record for known in view.nodes.values() for own in known.record.addresses.values()}
+    subnets = [prefix for known in view.networks.values() for prefix in known.record.prefixes]
+    length = spec.properties.get("prefix_length") or spec.properties.get("subnet_mask")
     found = []
     for one in manifest.properties:
-        value = spec.properties.get(one.name)
-        if one.form is PropertyForm.IP_ADDRESS and value and (node := owners.get(ip_address(str(value)))) is not None:
-            found.append(error("address_of_node", where=f"properties.{one.name}", address=value, node=node.name))
+        value, where = str(spec.properties.get(one.name) or ""), f"properties.{one.name}"
+        if one.form is not PropertyForm.IP_ADDRESS or not value:
+            continue
+        uses = (reserved_as(value, subnet) for subnet in (*([f"{value}/{length}"] if length else ()), *subnets))
+        if (node := owners.get(ip_address(value))) is not None:
+            found.append(error("address_of_node", where=where, address=value, node=node.name))
+        elif use := next(filter(None, uses), ""):
+            found.append(error("address_of_subnet", where=where, address=value, use=use))
     return found
 
 

@@ -141,6 +141,16 @@ PROBLEMS: Final[Messages] = {
         cause="The address of a resource moves between the nodes, so no machine may use it for itself.",
         remedy="give an address that no machine uses",
     ),
+    "address_of_subnet": Message(
+        "{address} is {use}",
+        cause="The first address of a subnet, and with IPv4 also the last one, cannot belong to one machine.",
+        remedy="give another address of the subnet, or correct the prefix length",
+    ),
+    "address_on_no_node": Message(
+        "nothing was created, because {finding}",
+        cause="A node can have a service address only if one of its network interfaces is in the same subnet.",
+        remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
+    ),
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",
         cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "

@@ -1,0 +1,21 @@
+"""Finds the addresses of a subnet that no machine can have."""
+
+from __future__ import annotations
+
+import ipaddress
+
+
+def reserved_as(address: str, subnet: str) -> str:
+    """Return what an address is reserved for, such as `the broadcast address of 192.0.2.0/24`, or an empty text.
+
+    `subnet` is any address of the subnet, with a prefix length or a mask. A wrong subnet reserves nothing.
+    """
+    try:
+        own, network = ipaddress.ip_address(address), ipaddress.ip_network(subnet, strict=False)
+    except ValueError:
+        return ""
+    if network.num_addresses <= 2:
+        return ""
+    if own == network.network_address:
+        return f"the network address of {network}"
+    return f"the broadcast address of {network}" if own.version == 4 and own == network.broadcast_address else ""
