@@ -294,3 +294,25 @@ def test_a_wrong_schedule_gets_an_example_and_no_advice_about_agents(files: File
     job = "{type: scheduled_job, properties: {schedule: daily, user: nobody, command_line: /bin/true}}"
     told = files.apply(f"groups: {{g: {{resources: {{job: {job}}}}}}}", "--preview", status=2)
     assert ("30 2 * * *" in told, "shared disk" in told, "--ignore-agent" in told) == (True, False, False)
+
+
+def test_change_of_an_address_together_with_its_health_check_gives_no_warning(
+    line: CommandLine, tmp_path: Path
+) -> None:
+    file, stale, check = tmp_path / "cluster.yaml", "health_check_names_old_value", "tcp://192.0.2.8:80"
+    program = ("--program", "/bin/true", "user=root", "--no-start")
+    line.run("add", "shop", *program, "--address", "192.0.2.8", "--health-check", check)
+    exported = line.run("export")
+
+    def warns(*words: str) -> bool:
+        line.run(*words)
+        return stale in line.printed[-1]
+
+    file.write_text(exported.replace("address: 192.0.2.8", "address: 192.0.2.9"))
+    assert warns("apply", "-f", str(file), "--preview")
+    file.write_text(exported.replace("192.0.2.8", "192.0.2.9"))
+    assert not warns("apply", "-f", str(file), "--preview")
+    both = ("resource/address", "address=192.0.2.9", "resource/server", "health_check=tcp://192.0.2.9:80")
+    assert warns("set", *both[:2], "--preview")
+    assert not warns("set", *both)
+    assert not warns("history", "revert", str(line.world.engine.engine.revision))

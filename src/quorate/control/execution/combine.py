@@ -7,10 +7,14 @@ from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeResult
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.health_check import stale_check_warnings
 from quorate.model import keys
-from quorate.model.base import MutableState, decode
+from quorate.model.base import MutableState, decode, replace
 from quorate.model.enrolment import AuditRecord
 from quorate.model.records import Guard, Put, Write
+from quorate.model.resources.workload import ResourceSpec
+
+STALE_CHECK = "health_check_names_old_value"
 
 
 class CombinedChange(MutableState):
@@ -21,6 +25,8 @@ class CombinedChange(MutableState):
     writes: dict[str, Write] = {}
     records: list[AuditRecord] = []
     """The audit record that each command would have written alone."""
+    former_resources: dict[str, ResourceSpec] = {}
+    """The resources as they were before a command that has warned of a health check."""
 
     def add(self, change: Change[ChangeResult]) -> None:
         """Add the change of one more command.
@@ -38,9 +44,20 @@ class CombinedChange(MutableState):
             if isinstance(write, Put) and write.key.startswith(keys.AUDIT)
         ]
         self.writes |= made
+        known = self.view.resources.get(change.answer.id)
+        if known is not None and any(one.code == STALE_CHECK for one in change.answer.warnings):
+            self.former_resources.setdefault(known.record.id, known.record)
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
         self.view = self.view.copy_with_writes(values)
 
     def change(self, answer: ChangeResult) -> Change[ChangeResult]:
-        """Return the combined change."""
+        """Return the combined change. Its answer does not warn of a health check that a later command has corrected."""
+        stale = {
+            one.what
+            for before in self.former_resources.values()
+            if (after := self.view.resources.get(before.id)) is not None
+            for one in stale_check_warnings(self.view, before, after.record)
+        }
+        warnings = (one for one in answer.warnings if one.code != STALE_CHECK or one.what in stale)
+        answer = replace(answer, warnings=tuple(warnings))
         return Change(tuple(self.guards.values()), tuple(self.writes.values()), answer)
