@@ -49,6 +49,7 @@ class SentProbe(Value, frozen=True, kw_only=True):
     large_answered: int = 0
     """The number of large packets that were answered. Only nodes of a running cluster answer them."""
     round_trip_us: int = -1
+    shortest_us: int = -1
     blocked_ports: tuple[str, ...] = ()
 
 

@@ -96,6 +96,8 @@ class MeasuredPath(Value, frozen=True, kw_only=True):
     large_arrive: bool = True
     round_trip_us: int = -1
     """The median time until an answer arrived, in µs. -1: no answer arrived."""
+    shortest_us: int = -1
+    """The shortest of these times. It shows the distance, also if a machine is busy. -1: not measured."""
     blocked_ports: tuple[str, ...] = ()
     """The ports of the receiver that packets of the sender do not reach, such as 7400/tcp."""
 

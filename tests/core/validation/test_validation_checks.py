@@ -37,7 +37,7 @@ MACHINES = {
 }
 PATHS = {
     (sender, receiver, network): MeasuredPath(
-        sender=sender, receiver=receiver, network=network, sent=50, received=50, round_trip_us=300
+        sender=sender, receiver=receiver, network=network, sent=50, received=50, round_trip_us=300, shortest_us=200
     )
     for network in NETWORKS
     for sender in NAMES
@@ -184,12 +184,22 @@ def test_reservation_must_keep_all_other_machines_out() -> None:
 
 def test_machines_at_two_sites_need_a_third_site() -> None:
     far: dict[tuple[str, str, str], dict[str, object]] = {
-        path: {"round_trip_us": 4000} for path in PATHS if "n3" in path[:2]
+        path: {"round_trip_us": 4000, "shortest_us": 3900} for path in PATHS if "n3" in path[:2]
     }
     assert found(report(paths=far)) == {("warning", "validation_two_sites", "")}
     (advice,) = (problem for check in report(paths=far).checks for problem in check.problems)
     assert "n1, n2; and n3" in advice.what
-    assert found(report(paths={path: {"round_trip_us": 4000} for path in PATHS})) == set(), "three sites"
+    assert found(report(paths={path: {"round_trip_us": 4000, "shortest_us": 3900} for path in PATHS})) == set(), (
+        "three sites"
+    )
+
+
+@pytest.mark.parametrize(
+    "measured", [{"round_trip_us": 4000}, {"received": 0, "round_trip_us": -1, "shortest_us": -1}], ids=["busy", "mute"]
+)
+def test_machine_that_answers_late_or_never_is_no_second_site(measured: dict[str, object]) -> None:
+    paths = {path: measured for path in PATHS if "n3" in path[:2]}
+    assert ("warning", "validation_two_sites", "") not in found(report(paths=paths))
 
 
 def test_nothing_is_said_about_machines_that_have_not_answered() -> None:

@@ -42,10 +42,13 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
 
 
 def _sites(measured: Measurements) -> list[set[str]]:
-    """Return the groups of machines that are close to each other, as far as the round trips show it."""
+    """Return the groups of machines that are close to each other, as far as the round trips show it.
+
+    Only the shortest round trip of a path counts, because a busy machine delays most answers.
+    """
     sites: list[set[str]] = []
-    for path in measured.paths:
-        near = 0 <= path.round_trip_us < SAME_SITE_US
+    for path in (one for one in measured.paths if one.shortest_us >= 0):
+        near = path.shortest_us < SAME_SITE_US
         for ends in ({path.sender, path.receiver},) if near else ({path.sender}, {path.receiver}):
             joined = [site for site in sites if site & ends]
             sites = [site for site in sites if not site & ends] + [ends.union(*joined)]

@@ -200,6 +200,7 @@ def _paths(
                     large_bytes=probe.large_bytes,
                     large_arrive=small == 0 or large > 0,
                     round_trip_us=probe.round_trip_us,
+                    shortest_us=probe.shortest_us,
                     blocked_ports=(*(() if small else (f"{target.udp_port}/udp",)), *probe.blocked_ports),
                 )
             )

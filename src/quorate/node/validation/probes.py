@@ -153,6 +153,7 @@ async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of:
         answered=len(small),
         large_answered=len(trips_us) - len(small),
         round_trip_us=round(statistics.median(small)) if small else -1,
+        shortest_us=round(min(small, default=-1)),
         blocked_ports=tuple(
             f"{port}/tcp" for port, is_blocked in zip(target.tcp_ports, blocked, strict=True) if is_blocked
         ),
