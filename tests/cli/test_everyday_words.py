@@ -61,10 +61,42 @@ def test_amount_is_shown_in_the_largest_unit_that_keeps_it_exact(amount: int, un
         ("cluster setup", "cluster create"),
         ("stop web", "group stop GROUP"),
         ("stonith", "fence list"),
+        ("property set a=1", "cluster set NAME=VALUE"),
+        ("property set maintenance-mode=true", "cluster maintenance"),
+        ("property set maintenance-mode=false", "cluster maintenance --off"),
     ],
 )
 def test_verb_of_another_program_gets_the_right_command_as_a_suggestion(typed: str, meant: str) -> None:
     assert f"did you mean quorate {meant}?" in CliRunner().invoke(main, typed.split(), prog_name="quorate").stderr
+
+
+@pytest.mark.parametrize(
+    ("typed", "said"),
+    [
+        ("resource set server looks_alive_poll_interval=5s", "did you mean looks_alive_poll_interval_ms?"),
+        ("resource set server restart_treshold=5", "did you mean restart_threshold?"),
+        ("add b --program /bin/true user=root restart_delay=5s", "did you mean restart_delay_ms?"),
+        ("resource set server comand_line=/bin/true", "did you mean command_line?"),
+        ("group move shop node2", "did you mean --to node2?"),
+        ("group start shop node2 --wait", "did you mean --to node2?"),
+        ("cluster set maintenance-mode=true", "did you mean the command quorate cluster maintenance?"),
+        (
+            "resource set server restart_action=x",
+            "one of these values: 'nothing', 'restart', 'restart, then fail over'",
+        ),
+        ("resource set server restart_action=7", "(0: nothing; 1: restart; 2: restart, then fail over)"),
+        ("group set shop auto_failback_type=yes", "one of these values: 'never', 'automatic'"),
+        ("resource set server stop_failure_action=x", "one of these values: hold, end, fence"),
+    ],
+)
+def test_near_miss_is_answered_with_the_right_words(line: CommandLine, typed: str, said: str) -> None:
+    line.run("add", "shop", "--program", "/bin/true", "user=root", "--no-start")
+    assert said in line.run(*typed.split(), status=2)
+
+
+@pytest.mark.parametrize("path", sorted(path for path in COMMANDS if path.endswith(" set") and path != "quorum set"))
+def test_usage_of_a_command_that_sets_properties_shows_their_form(path: str) -> None:
+    assert "NAME=VALUE" in CliRunner().invoke(main, [*path.split(), "--help"]).output.splitlines()[0]
 
 
 def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> None:

@@ -5,6 +5,7 @@ This module is loaded only after a failure, because the catalogue takes time to 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 import click
@@ -14,11 +15,14 @@ from quorate.cli.suggestions import suggestion
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
 
-def problems_of(failure: Exception) -> tuple[Sequence[Problem], Exit] | None:
-    """Return the problems and the exit status for an exception, or None if the exception is a fault in Quorate."""
+def problems_of(failure: Exception, words: Sequence[str] = ()) -> tuple[Sequence[Problem], Exit] | None:
+    """Return the problems and the exit status for an exception, or None if the exception is a fault in Quorate.
+
+    `words` are the arguments of the command line.
+    """
     match failure:
         case click.UsageError():
-            return [_usage_problem(failure)], Exit.REFUSED
+            return [_usage_problem(failure, words)], Exit.REFUSED
         case Refused():
             return failure.problems, Exit.REFUSED
         case PermissionError():
@@ -52,7 +56,7 @@ def _lab_problems(failure: Exception) -> tuple[Sequence[Problem], Exit] | None:
     return ([failure.problem], Exit.FAILED) if isinstance(failure, LabError) else None
 
 
-def _usage_problem(wrong: click.UsageError) -> Problem:
+def _usage_problem(wrong: click.UsageError, words: Sequence[str]) -> Problem:
     """Return the problem for an error that click has found in the options and arguments."""
     context = wrong.ctx or click.Context(click.Command("quorate"))
     command, present = context.command_path or "quorate", context.command
@@ -62,7 +66,7 @@ def _usage_problem(wrong: click.UsageError) -> Problem:
             return error("option_unknown", similar=similar_name(name, known), command=command, option=name)
         case click.NoSuchCommand(command_name=name):
             known = present.list_commands(context) if isinstance(present, click.Group) else []
-            meant = suggestion(command.partition(" ")[2], name, known)
+            meant = suggestion(command.partition(" ")[2], name, known, words)
             return error("command_unknown", similar=meant, command=command, name=quoted(name))
         case click.BadOptionUsage(option_name=name):
             return error("option_form", option=name, problem=_clause(wrong.message).removeprefix(f"option {name!r} "))
@@ -74,7 +78,9 @@ def _usage_problem(wrong: click.UsageError) -> Problem:
             name = parameter.opts[0] if isinstance(parameter, click.Option) else parameter.human_readable_name
             return error("value_form", parameter=name, problem=_clause(wrong.message), command=command)
         case _:
-            return error("usage", command=command, problem=_clause(wrong.format_message()))
+            extra = re.fullmatch(r"Got unexpected extra argument \((\S+)\)", wrong.message)
+            meant = f"--to {extra[1]}" if extra and any("--to" in one.opts for one in present.params) else ""
+            return error("usage", similar=meant, command=command, problem=_clause(wrong.format_message()))
 
 
 def _clause(sentence: str) -> str:

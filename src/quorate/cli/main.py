@@ -96,7 +96,7 @@ class LazyNouns(click.Group):
         except Exception as failure:
             from quorate.cli.failures import problems_of
 
-            found = problems_of(failure)
+            found = problems_of(failure, own)
             if found is None:
                 raise
             Session(as_json="--json" in own).fail(*found)

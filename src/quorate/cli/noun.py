@@ -28,6 +28,13 @@ class PropertyCommand(click.Command):
                     args = [*option, *args]
         return super().parse_args(ctx, args)
 
+    @override
+    def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
+        """Return the parts of the usage line, with the properties that the command takes without an option."""
+        pieces = super().collect_usage_pieces(ctx)
+        takes_properties = self.name == "set" or any("--set" in option.opts for option in self.params)
+        return [*pieces, "[NAME=VALUE]..."] if takes_properties and "=" not in "".join(pieces) else pieces
+
 
 def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
     """Return the option that sets the property of `NAME=VALUE`, with its value. Return nothing if there is none."""

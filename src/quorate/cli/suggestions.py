@@ -47,11 +47,14 @@ ELSEWHERE: Final = {
 """Commands that do not exist, each with the one that does the same. Both without the first word, `quorate`."""
 
 
-def suggestion(noun: str, word: str, known: Collection[str]) -> str:
+def suggestion(noun: str, word: str, known: Collection[str], typed: Collection[str]) -> str:
     """Return the command that is meant by an unknown word after `quorate NOUN`; empty if none is similar.
 
-    `noun` is empty for the first word of a command. `known` are the words that may follow it.
+    `noun` is empty for the first word of a command. `known` are the words that may follow it. `typed` are all
+    words of the command.
     """
+    if word == "property" and (mode := next((one for one in typed if one.startswith("maintenance-mode=")), "")):
+        return "quorate cluster maintenance" + " --off" * mode.endswith(("=", "=false"))
     if meant := ELSEWHERE.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
     same = (verb for verbs in _SAME_MEANING if noun and word in verbs for verb in verbs if verb in known)

@@ -6,10 +6,11 @@ from typing import cast
 
 import click
 
+from quorate.cli.noun import Noun
 from quorate.cli.session import Session, changes, not_empty, reads
 
 
-@click.group("fault-domain")
+@click.group("fault-domain", cls=Noun)
 def fault_domain() -> None:
     """Describe the sites, racks and chassis of the nodes.
 

@@ -53,6 +53,7 @@ from quorate.model.secret_mask import SecretMask
 from quorate.model.secret_rule import secret_parts
 from quorate.schema.resources import NewResource, ResourceChange
 
+_COMMON_NAMES: Final = tuple(d.name for d in RESOURCE_PROPERTIES)
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
     d.name: d.default for d in RESOURCE_PROPERTIES if d.name in {"standbys", "acceptable_loss"}
 }
@@ -121,7 +122,7 @@ def create_resource(
         request = replace(request, properties=read_properties(manifest, request.properties))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
-        problems += check_properties(manifest, request.properties, sealed=later_secrets)
+        problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
         problems += instance_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
     values, faults = _read_common(request.common, manifest)
@@ -203,7 +204,7 @@ def change_resource(
         given = {name: value for name, value in request.properties.items() if name not in removed}
         properties = _merged(manifest, spec.properties, given)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
-        problems += check_properties(manifest, properties, sealed=kept)
+        problems += check_properties(manifest, properties, sealed=kept, common=_COMMON_NAMES)
         properties = {name: value for name, value in properties.items() if name not in secrets}
     values, faults = _read_common(request.common, manifest)
     problems += faults

@@ -23,6 +23,8 @@ from quorate.model.resources.properties import (
 )
 from quorate.model.resources.resource_type import NEVER_MS
 
+_WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
+
 
 def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
     """Return the property with this name or WSFC name. Upper and lower case are equal, and so are `-` and `_`."""
@@ -68,6 +70,8 @@ def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:
     if reason:
         return error("property_not_offered", where=where, property=name, reason=reason)
     similar = similar_name(name, [d.name for d in kind.settable])
+    if name.casefold().replace("-", "_") in {"maintenance", "maintenance_mode"} and kind.name in _WITH_MAINTENANCE:
+        similar = f"the command quorate {kind.name} maintenance"
     return error("property_unknown", where=where, similar=similar, property=quoted(name), kind=kind.name)
 
 

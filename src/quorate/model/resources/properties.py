@@ -159,6 +159,11 @@ def check_value(definition: PropertyDefinition, value: PropertyValue, place: str
         if not check_value(replace(definition, secret=False), value, place):
             return []
         return [error("secret_property_form", where=place, property=name, kind=kind, words=definition.words)]
+    named = dict(definition.named_numbers)
+    is_enumeration = len(named) == (definition.maximum or 0) - (definition.minimum or 0) + 1 > 1
+    if is_enumeration and not _is_of_kind(definition.kind, value):
+        choices = ", ".join(map(quoted, named.values()))
+        return [error("property_choice", where=place, property=name, value=repr(value), choices=choices)]
     if not _is_of_kind(definition.kind, value):
         if example := example_of(definition.unit):
             kind = f"{kind} of {definition.unit}, or an amount such as {example}"
@@ -169,6 +174,7 @@ def check_value(definition: PropertyDefinition, value: PropertyValue, place: str
         low, high = definition.minimum, definition.maximum
         if (low is not None and value < low) or (high is not None and value > high):
             bounds = f"between {_bound(low)} and {_bound(high)} {definition.unit}".rstrip()
+            bounds += f" ({'; '.join(f'{number}: {word}' for number, word in named.items())})" if is_enumeration else ""
             problems.append(error("property_range", where=place, property=name, bounds=bounds, value=value))
     if definition.choices and value not in definition.choices:
         choices = ", ".join(definition.choices)

@@ -187,11 +187,16 @@ def read_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> d
 
 
 def check_properties(
-    manifest: Manifest, given: Mapping[str, PropertyValue], where: str = "properties", sealed: Collection[str] = ()
+    manifest: Manifest,
+    given: Mapping[str, PropertyValue],
+    where: str = "properties",
+    sealed: Collection[str] = (),
+    common: Collection[str] = (),
 ) -> tuple[Problem, ...]:
     """Return all problems with the given private properties.
 
-    `sealed` contains the names of the secret properties that are set. Their values are not read here.
+    `sealed` contains the names of the secret properties that are set. Their values are not read here. `common` has
+    the names of the common properties, which a misspelt name can also mean.
     """
     kind = manifest.name
     if too_many := too_many_given(given, len(manifest.properties), f"resource type {kind}", where):
@@ -207,7 +212,7 @@ def check_properties(
                 error(
                     "type_property_unknown",
                     where=place,
-                    similar=similar_name(given_name, known),
+                    similar=similar_name(given_name, (*known, *(() if given_name in common else common))),
                     type=kind,
                     property=quoted(given_name),
                     known=", ".join(known) or "none",
