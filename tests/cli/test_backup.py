@@ -50,17 +50,31 @@ def test_restore_has_a_preview_and_is_refused_while_other_nodes_are_up(line: Com
     path = str(tmp_path / "b.tar")
     line.run("cluster", "backup", "--to", path)
     line.run("group", "delete", "web")
-    assert "[cluster_node_up at cluster]" in line.run("cluster", "restore", path, status=2)
+    refused = line.run("cluster", "restore", path, status=2)
+    assert ("[cluster_node_up at cluster]" in refused, "use --yes" in refused, "--force" in refused) == (
+        True,
+        True,
+        False,
+    )
     shown = line.run("cluster", "restore", path, "--preview")
     assert "added    group     web" in shown
     assert "1 object would change; nothing was changed" in shown
-    answer = json.loads(line.run("cluster", "restore", path, "--force", "--json"))
+    answer = json.loads(line.run("cluster", "restore", path, "--yes", "--json"))
     assert [(item["action"], item["name"]) for item in answer["items"]] == [("added", "web")]
-    assert "no change needed" in line.run("cluster", "restore", path, "--force")
+    assert "no change needed" in line.run("cluster", "restore", path, "--yes")
     assert "write NAME=VALUE" in line.run("cluster", "restore", path, "--map-node", "x", status=2)
     assert "[backup_unreadable" in line.run("cluster", "restore", path + "x", status=2)
     (tmp_path / "bad").write_bytes(b"no archive")
     assert "[backup_damaged" in line.run("cluster", "restore", str(tmp_path / "bad"), status=2)
+
+
+def test_confirmed_restore_stops_no_group_without_force(line: CommandLine, tmp_path: Path) -> None:
+    line.run("add", "web", "--program", "/bin/sleep 9", "user=nobody", "--timeout", "0", status=3)
+    line.run("cluster", "backup", "--to", path := str(tmp_path / "b.tar"))
+    line.run("resource", "set", "server", "command_line=/bin/sleep 8")
+    refused = line.run("cluster", "restore", path, "--yes", status=2)
+    assert ("restore_needs_group_offline" in refused, "cluster_node_up" in refused) == (True, False)
+    assert json.loads(line.run("resource", "show", "server", "--json"))["desired_state"] == "online"
 
 
 def test_backup_check_names_objects_that_no_command_would_create(line: CommandLine, tmp_path: Path) -> None:
@@ -82,7 +96,7 @@ def test_secrets_are_in_a_backup_and_restored_if_a_pass_phrase_is_given(line: Co
     line.run("cluster", "backup", "--to", path, "--pass-phrase-file", str(word))
     assert "need its pass phrase" in line.run("cluster", "backup", "--check", path)
     line.run("fence", "delete", "pdu")
-    line.run("cluster", "restore", path, "--force", "--pass-phrase-file", str(word))
+    line.run("cluster", "restore", path, "--yes", "--pass-phrase-file", str(word))
     assert "(set)" in line.run("fence", "show", "pdu")
     line.run("fence", "set", "pdu", "--secret-file", f"pin={pin}")
     assert decrypt_secrets(line.world.view.fence_devices["pdu"].record, line.world.secret_keys) == {"pin": "hush"}

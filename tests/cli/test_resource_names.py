@@ -171,7 +171,7 @@ def test_backup_restores_resources_with_the_same_name(twins: CommandLine, tmp_pa
     twins.run("resource", "delete", "web/server")
     twins.run("resource", "create", "server", "--group", "web", *PROGRAM)
     assert re.search(r"added +resource +web/server", twins.run("cluster", "restore", file, "--preview"))
-    twins.run("cluster", "restore", file, "--force")
+    twins.run("cluster", "restore", file, "--yes")
     assert shown(twins, "web/server")["id"] == before
 
 

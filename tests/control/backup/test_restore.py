@@ -244,7 +244,7 @@ async def test_restore_changes_an_online_group_only_with_force_and_stops_it_firs
     await world.report_desired_states("web")
     answer = await restoring
     reported = {problem.code: problem.remedy for problem in answer.problems}
-    assert reported.keys() == {"nodes_use_restored_data", "group_goes_offline", "group_left_offline"}
+    assert reported.keys() == {"group_goes_offline", "group_left_offline"}
     assert "quorate group start web" in reported["group_left_offline"]
     assert answer.left_offline == ("web",)
     assert world.view.resources[resource_id(world, "web-app")].record.properties["command_line"] == "/bin/sleep 9"

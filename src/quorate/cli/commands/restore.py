@@ -26,11 +26,8 @@ ANSWER_LIMIT_S = 600.0
 @click.command("restore")
 @click.argument("file", type=click.Path(path_type=Path))
 @click.option("--preview", is_flag=True, help="Show what the restore would add, change and remove, but change nothing.")
-@click.option(
-    "--force",
-    is_flag=True,
-    help="Restore even if other nodes are up, or if groups that change are online. These groups go offline first.",
-)
+@click.option("--yes", is_flag=True, help="Confirm the restore. This is needed while other nodes are up.")
+@click.option("--force", is_flag=True, help="Stop the groups that change, if they are online. Includes --yes.")
 @click.option(
     "--as-they-were",
     "restore_group_states",
@@ -57,6 +54,7 @@ def restore(
     session: Session,
     file: Path,
     preview: bool,
+    yes: bool,
     force: bool,
     restore_group_states: bool,
     mapped: tuple[str, ...],
@@ -73,8 +71,9 @@ def restore(
     present values if they are not in the backup, or if you do not give the pass phrase of the backup.
 
     \b
-    Example:
+    Examples:
       quorate cluster restore /var/backups/alpha.tar --preview
+      quorate cluster restore /var/backups/alpha.tar --yes
     """
     from quorate.model.backup.restore import RestoreAnswer, RestoreRequest
 
@@ -84,6 +83,7 @@ def restore(
         archive=_without_unused_entries(backup),
         key=key_of_backup(pass_phrase_file, form, ask=ask) if form is not None else "",
         preview=preview,
+        confirmed=yes,
         force=force,
         restore_group_states=restore_group_states,
         map_nodes=parse_pairs("--map-node", mapped),

@@ -81,7 +81,8 @@ async def restore(
     own_keys = context.secret_keys
     problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
     problems += cluster_setting_problems(context.view, wanted)
-    problems += saved_file_warnings(context.view, wanted, same_cluster=same) + _others_up(context, force=request.force)
+    problems += saved_file_warnings(context.view, wanted, same_cluster=same)
+    problems += [] if request.confirmed or request.force else _others_up(context)
     if request.preview:
         problems += unloaded_types(wanted, context.types)
     elif not has_errors(problems):
@@ -98,8 +99,8 @@ async def restore(
         cluster=manifest.cluster_name, revision=manifest.revision, at=manifest.at, preview=request.preview
     )
     if request.preview:
-        # A preview does no harm, so it only says what the restore needs --force for.
-        problems = [replace(one, severity=Severity.WARNING) if one.override == "--force" else one for one in problems]
+        # A preview does no harm, so it only says what the restore needs --yes or --force for.
+        problems = [replace(one, severity=Severity.WARNING) if one.override else one for one in problems]
         return replace(answer, items=tuple(item for unit in found for item in unit.items), problems=tuple(problems))
     if has_errors(problems):
         raise Refused(dict.fromkeys(problems))
@@ -148,14 +149,10 @@ def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, li
     return backup, wanted, problems + object_problems(backup, wanted, types)
 
 
-def _others_up(context: Context, *, force: bool) -> list[Problem]:
+def _others_up(context: Context) -> list[Problem]:
     """Return a problem if other nodes are up (CLUSTER_NODE_UP), because their users should know about the restore."""
     others = [node_name(context.view, node) for node in sorted(context.view.authority.up()) if node != context.node]
-    if not others:
-        return []
-    if force:
-        return [warning("nodes_use_restored_data", nodes=", ".join(others))]
-    return [error("cluster_node_up", where="cluster", override="--force", nodes=", ".join(others))]
+    return [error("cluster_node_up", where="cluster", override="--yes", nodes=", ".join(others))] if others else []
 
 
 def _busy(groups: list[GroupSpec], *, force: bool) -> list[Problem]:

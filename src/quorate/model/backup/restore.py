@@ -14,8 +14,10 @@ class RestoreRequest(Value, frozen=True, kw_only=True):
     archive: bytes
     preview: bool = False
     """If true, report what the restore would do, and change nothing."""
+    confirmed: bool = False
+    """If true, restore although other nodes are up."""
     force: bool = False
-    """If true, restore although other nodes are up. Groups that change are taken offline first."""
+    """If true, groups that change are taken offline first. This includes `confirmed`."""
     restore_group_states: bool = False
     """If true, groups go online or offline as at the time of the backup. If false, groups that change stay offline."""
     key: str = ""

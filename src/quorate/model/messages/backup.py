@@ -112,9 +112,9 @@ PROBLEMS: Final[Messages] = {
         remedy="copy the file yourself to the node where the resource comes online first",
     ),
     "cluster_node_up": Message(
-        "other nodes are up: {nodes}",
+        "the restore must be confirmed, because it also changes the other nodes: {nodes}",
         cause="These nodes use the restored data at once, and their users may not know about the restore.",
-        remedy="restore while they are up, or stop them first: quorate node stop NODE",
+        remedy="check with --preview what the restore changes",
         status=409,
     ),
     "copy_missing": Message(
@@ -199,10 +199,6 @@ PROBLEMS: Final[Messages] = {
         cause="The restore finds the nodes of the backup by their names, and this cluster has no nodes with "
         "these names.",
         remedy="if other nodes replace the missing nodes, name them: --map-node OLD=NEW",
-    ),
-    "nodes_use_restored_data": Message(
-        "other nodes are up and use the restored data at once: {nodes}",
-        cause="The option --force allows a restore while other nodes are up.",
     ),
     "nothing_to_revert": Message(
         "the change of revision {revision} cannot be reverted: it did not change the configuration",
