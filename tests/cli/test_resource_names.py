@@ -20,7 +20,6 @@ from quorate.api.routes import ROUTES
 from quorate.cli.main import main
 from quorate.control.execution.list_part import ListPart
 from quorate.control.queries.objects import list_resources
-from quorate.model.messages import nodes, resources, status
 from quorate.model.problems import Refused
 
 PROGRAM = ("--type", "generic_application", "command_line=/bin/sleep 9", "user=root")
@@ -110,25 +109,23 @@ def test_every_route_takes_a_resource_with_its_group(twins: CommandLine) -> None
         assert http.get("/v1/resources/server").status_code == 409
 
 
-def test_no_proposed_command_takes_the_bare_name_of_a_resource() -> None:
-    proposing = {
-        code
-        for area in (nodes, resources, status)
-        for code, message in area.PROBLEMS.items()
-        if "{resource!q}" in message.remedy
-    }
-    assert len(proposing) > 10, "the search finds nothing"
-    faults = []
+def test_no_problem_and_no_proposed_command_has_the_bare_name_of_a_resource() -> None:
+    """The explanation of a group may use bare names in its sentences, because it names the group."""
+    faults, checked = list[str](), 0
     for path in Path(next(iter(quorate.__path__))).rglob("*.py"):
         text = path.read_text()
         faults += re.findall(
             r"quorate (?:resource [a-z -]+|explain resource|logs) \{(?:shlex.quote\()?[\w.]*\.(?:name|subject)\b", text
         )
         for call in ast.walk(ast.parse(text)) if "resource=" in text else ():
-            if isinstance(call, ast.Call) and call.args and getattr(call.args[0], "value", None) in proposing:
-                given = (ast.unparse(one.value) for one in call.keywords if one.arg == "resource")
-                faults += [f"{path.name}: {ast.unparse(call.args[0])}" for one in given if one.endswith(".name")]
-    assert not faults, "use ClusterView.resource_name"
+            if isinstance(call, ast.Call) and ast.unparse(call.func) in {"error", "warning"}:
+                given = [ast.unparse(one.value) for one in call.keywords if one.arg == "resource"]
+                # A resource that is being created is not counted yet, so `resource_name` could find no namesake.
+                bare = [one for one in given if re.search(r"\.name$|resource_name\((other|first)\b", one)]
+                faults += [f"{path.name}: {ast.unparse(call.args[0])}" for _ in bare]
+                checked += len(given)
+    assert checked > 30, "the search finds nothing"
+    assert not faults, "use ClusterView.resource_name, or full_name for another resource than that of the command"
 
 
 def test_name_is_taken_only_in_its_own_group(twins: CommandLine) -> None:
@@ -201,7 +198,7 @@ def test_shell_offers_resources_with_their_groups(twins: CommandLine) -> None:
 def test_two_databases_cannot_have_the_same_data_folder(twins: CommandLine) -> None:
     create = ("resource", "create", "db", "--type", "postgresql", "--group")
     twins.run(*create, "web")
-    assert "resource db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)
+    assert "resource web/db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)
     twins.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
     assert "data_folder_in_use" in twins.run("resource", "set", "wiki/db", "data_folder=", status=2)
 

@@ -33,12 +33,12 @@ async def make(world: NodeInMemory, name: str, group: str, key: str, disk: str) 
 @pytest.mark.parametrize(("key", "disk"), [("device", "UUID=1234"), ("volume_group", "shared")])
 async def test_disk_of_another_resource_is_refused(world: NodeInMemory, key: str, disk: str) -> None:
     await make(world, "first", "web", key, disk)
-    with pytest.raises(Refused, match="resource first"):
+    with pytest.raises(Refused, match="resource web/first"):
         await make(world, "second", "other", key, disk)
-    with pytest.raises(Refused, match="resource first"):
+    with pytest.raises(Refused, match="resource web/first"):
         await run(world, lambda v, c: copy_resource(v, "first", CopyRequest(name="second", group="other"), c))
     await make(world, "second", "other", key, f"{disk}5")
-    with pytest.raises(Refused, match="resource first"):
+    with pytest.raises(Refused, match="resource web/first"):
         await run(world, lambda v, c: change_resource(v, "second", ResourceChange(properties={key: disk}), c))
     await run(world, lambda v, c: change_resource(v, "first", ResourceChange(properties={"reservation": "off"}), c))
 
@@ -53,7 +53,7 @@ async def test_quorum_disk_is_not_the_disk_of_a_resource(world: NodeInMemory) ->
         await run(world, lambda v, c: set_quorum(v, QuorumRequest(model="node_and_disk_majority", device=disk), (), c))
 
     await make(world, "first", "web", "device", "/dev/sdb")
-    with pytest.raises(Refused, match="resource first"):
+    with pytest.raises(Refused, match="resource web/first"):
         await use_for_quorum("/dev/sdb")
     await use_for_quorum("/dev/sdc")
     with pytest.raises(Refused, match="is the quorum disk"):

@@ -19,7 +19,7 @@ from quorate.model.lapses import LapsesFact, Resumption
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.records import Change, Position
-from quorate.model.resources.workload import GroupFact, Move, Reason, ResourceFact
+from quorate.model.resources.workload import GroupFact, Move, Reason, ResourceFact, ResourceSpec
 
 GIVES_UP = Reason(code="resource_failed_for_good", subject="r")
 WALL_S = 1_800_000_000.0
@@ -265,6 +265,17 @@ def test_incident_of_a_failed_resource_begins_with_its_first_failure() -> None:
     durations = incident.durations
     assert (durations.detect_ms, durations.decide_ms, durations.stop_ms, durations.start_ms) == (1500, 100, 300, 1000)
     assert incident.sentence.startswith("resource r failed on node n2; group g is online on node n1, 3.00 s")
+
+
+@pytest.mark.parametrize("state", ["failed", "offline"])
+def test_incident_names_the_group_of_a_resource_whose_name_another_group_has_too(state: str) -> None:
+    seen = Watched()
+    seen.cluster.group("other")
+    seen.cluster.put(keys.SPEC_RESOURCE + "twin", ResourceSpec(id="twin", name="r", group="other", type="t"))
+    seen.said("g", 1.0, states=state, gives_up=GIVES_UP)
+    seen.see(1.0 + MAX_OPEN_S, [])
+    assert seen.one().sentence.startswith("resource g/r failed on node n2")
+    assert "resource g/r" in seen.one().timeline[0].what
 
 
 def test_successful_restart_is_not_part_of_a_later_incident() -> None:

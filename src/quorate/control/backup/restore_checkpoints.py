@@ -31,7 +31,8 @@ def saved_file_warnings(view: ClusterView, wanted: BackupContents, *, same_clust
     found = []
     for spec, point in _checkpoints_to_restore(view, wanted):
         if point.secret and not same_cluster and (spec.id, point.id) in wanted.saved:
-            found.append(warning("checkpoint_sealed", where=spec.name, path=point.path, resource=spec.name))
+            name = wanted.full_name(spec)
+            found.append(warning("checkpoint_sealed", where=name, path=point.path, resource=name))
     return found
 
 

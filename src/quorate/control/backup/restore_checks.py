@@ -78,11 +78,11 @@ def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]
     for spec in wanted.resources.values():
         if _is_installed(spec.type, wanted, types):
             continue
-        manifest = of_backup.get(spec.type) or types.find(spec.type)
+        manifest, name = of_backup.get(spec.type) or types.find(spec.type), wanted.full_name(spec)
         if manifest is None or isinstance(manifest, str):
-            found.append(warning("type_not_here", where=spec.name, type=spec.type, resource=spec.name))
+            found.append(warning("type_not_here", where=name, type=spec.type, resource=name))
         else:
-            found += _placed(f"resource/{spec.name}", specification_problems(spec, manifest))
+            found += _placed(f"resource/{name}", specification_problems(spec, manifest))
             wanted.resources[spec.id] = with_type_requirements(spec, manifest)
     return found
 

@@ -31,6 +31,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
 from quorate.model.resources.group_data import GroupData
+from quorate.model.resources.names import full_name
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
@@ -100,6 +101,11 @@ class BackupContents(MutableState):
             found.setdefault(spec.group, {})[spec.id] = spec
         return found
 
+    def full_name(self, spec: ResourceSpec) -> str:
+        """Return the name of a resource of the backup with its group, such as `web/address`."""
+        group = self.groups.get(spec.group)
+        return full_name(group.name if group is not None else spec.group, spec.name)
+
 
 def restorable(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...]:
     """Return the entries of a backup that a restore reads."""
@@ -135,11 +141,10 @@ def translate_node_numbers(
     for resource in list(wanted.resources.values()):
         owners = _owners(resource.possible_owners, numbers)
         wanted.resources[resource.id] = replace(resource, possible_owners=owners)
-        _warn_missing_nodes(
-            "resource", resource.name, "possible_owners", resource.possible_owners, numbers, names, problems
-        )
+        name = wanted.full_name(resource)
+        _warn_missing_nodes("resource", name, "possible_owners", resource.possible_owners, numbers, names, problems)
         if resource.possible_owners and not owners:
-            problems.append(error("owners_unknown", where=resource.name, resource=resource.name))
+            problems.append(error("owners_unknown", where=name, resource=name))
 
 
 def _fences(

@@ -28,7 +28,7 @@ def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpe
 def disk_user_problems(view: ClusterView, types: TypeCatalogue, disk: str, where: str) -> list[Problem]:
     """Return a problem for each resource that has a disk of this name."""
     return [
-        error("disk_of_resource", where=where, disk=disk, resource=view.resource_name(other.record))
+        error("disk_of_resource", where=where, disk=disk, resource=view.full_name(other.record))
         for other in view.resources.values()
         if disk in other.record.properties.values() and disk in _disks(types, other.record).values()
     ]

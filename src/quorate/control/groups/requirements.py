@@ -95,10 +95,10 @@ def instance_problems(view: ClusterView, group: str, manifest: Manifest, *, with
             (r for r in view.resources_of.get(group, {}).values() if r.is_replicated and r.id != without), None
         )
     ):
-        return [error("second_replicated_resource", where="type", resource=other.name)]
+        return [error("second_replicated_resource", where="type", resource=view.full_name(other))]
     else:
         return []
-    return [error("single_instance", where="type", scope=scope, type=manifest.name, resource=view.resource_name(first))]
+    return [error("single_instance", where="type", scope=scope, type=manifest.name, resource=view.full_name(first))]
 
 
 def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:

@@ -261,7 +261,7 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
     if not manifest.is_replicated or manifest.find("port") is None:
         return []
     return [
-        error("database_port_in_use", where="properties.port", resource=view.resource_name(other), port=place(spec)[0])
+        error("database_port_in_use", where="properties.port", resource=view.full_name(other), port=place(spec)[0])
         for other in (known.record for known in view.resources.values())
         if other.type == spec.type and other.id != spec.id and place(other) == place(spec)
     ]
@@ -273,7 +273,7 @@ def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceS
         error(
             "data_folder_in_use",
             where=f"properties.{one.name}",
-            resource=view.resource_name(other),
+            resource=view.full_name(other),
             folder=folder,
             property=one.name,
         )
@@ -316,7 +316,7 @@ def _shared_value_warnings(view: ClusterView, manifest: Manifest, spec: Resource
         warning(
             "value_in_use",
             where=f"properties.{name}",
-            resource=view.resource_name(other.record),
+            resource=view.full_name(other.record),
             property=name,
             value=value,
         )

@@ -381,13 +381,14 @@ def _failing(view: ClusterView, group: str, fact: GroupFact) -> tuple[str, str] 
     for resource in view.resources_of.get(group, {}).values():
         one = fact.resources.get(resource.id)
         if one is not None and (one.state in FAILED_STATES or one.state == "unable_to_stop"):
-            return resource.name, one.detail or one.last_failure
+            return view.resource_name(resource), one.detail or one.last_failure
     if fact.gives_up is not None:
-        return fact.gives_up.subject or "", fact.gives_up.detail
+        named = view.member(group, fact.gives_up.subject)
+        return view.resource_name(named) if named is not None else fact.gives_up.subject, fact.gives_up.detail
     for resource in view.resources_of.get(group, {}).values():
         one = fact.resources.get(resource.id)
         if one is not None and one.restarts and one.state == "starting":
-            return resource.name, one.last_failure
+            return view.resource_name(resource), one.last_failure
     return None
 
 

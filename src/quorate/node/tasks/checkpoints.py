@@ -225,9 +225,8 @@ class CheckpointTask:
             except TreeChanging:
                 return
             except StoreError as fault:
-                log.info(
-                    "checkpoint", detail=f"checkpoint {point.path} of resource {spec.name} is not saved yet: {fault}"
-                )
+                name = self._view.resource_name(spec)
+                log.info("checkpoint", detail=f"checkpoint {point.path} of resource {name} is not saved yet: {fault}")
             except Exception as fault:  # noqa: BLE001 - for example a file name that is no text
                 size_kib = fault.size_bytes >> 10 if isinstance(fault, TreeTooLarge) else 0
                 await self._record_problem(spec, point, watched, str(fault) or type(fault).__name__, size_kib)
@@ -266,7 +265,8 @@ class CheckpointTask:
         former = await self._former(spec.id, point, watched)
         if former is not None and (former.record.problem, former.record.needed_limit_kib) == (why, needed_limit_kib):
             return
-        log.info("checkpoint", detail=f"checkpoint {point.path} of resource {spec.name} is not saved: {why}")
+        name = self._view.resource_name(spec)
+        log.info("checkpoint", detail=f"checkpoint {point.path} of resource {name} is not saved: {why}")
         with contextlib.suppress(StoreError):
             watched.state = await self._writer.record_problem(spec.id, point.id, former, why, needed_limit_kib)
 
