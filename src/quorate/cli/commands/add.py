@@ -17,6 +17,7 @@ from quorate.cli.terminal import say
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
     from quorate.output.service_templates import Template
+    from quorate.schema.objects import ResourceView
     from quorate.schema.resources import NewResource
 
 KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "postgresql", "redis")
@@ -154,9 +155,24 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
 def _say_next(session: Session, name: str, address: str, *, is_started: bool) -> None:
     from quorate.schema.objects import GroupView
 
+    group = session.fetch(GroupView, "groups", name)
+    place = f"{name} runs on {group.owner}" + (f", at {address.partition('/')[0]}" if address else "")
+    say(place if is_started else f"{name} is created, and offline")
+    for database in (one for one in group.resources if one.type == "postgresql"):
+        say(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
+        say(f"  {_login_command(database)}")
     if not is_started:
-        say(f"{name} is created, and offline")
         return say(f"next: quorate group start {quote(name)} --wait")
-    owner = session.fetch(GroupView, "groups", name).owner
-    say(f"{name} runs on {owner}" + (f", at {address.partition('/')[0]}" if address else ""))
-    return say(f"next: when quorate status shows no problems, test a failover: quorate drill kill {owner} --wait")
+    drill = f"quorate drill kill {group.owner} --wait"
+    return say(f"next: when quorate status shows no problems, test a failover: {drill}")
+
+
+def _login_command(database: ResourceView) -> str:
+    """Return the command with which root becomes the administrator of a PostgreSQL database, who has no password."""
+    from quorate.model.resources.resource_type import complete_properties
+    from quorate.resources.postgresql.configuration import SOCKET_FOLDER
+    from quorate.resources.postgresql.folders import RUN_FOLDER
+    from quorate.resources.postgresql.manifest import MANIFEST
+
+    values = complete_properties(MANIFEST, database.properties)
+    return f"sudo -u {values['user']} psql -h {RUN_FOLDER / database.id / SOCKET_FOLDER} -p {values['port']} postgres"
