@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import shlex
-import subprocess
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 from real_nodes.made_labs import node_states, quorate, quorate_output, shown, with_systemd
@@ -13,11 +11,12 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.commands import PROGRAM
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(400)]
 
-HOSTS = ("root@node1", "root@node2", "root@node3")
+KEY, KNOWN, ALLOWED = "/etc/ssh/lab_key", "/etc/ssh/lab_hosts", "/etc/ssh/lab_allowed"
+LOSE_THE_JOIN = "case $SSH_ORIGINAL_COMMAND in *node?join*) kill -9 $PPID;; *) eval $SSH_ORIGINAL_COMMAND;; esac"
+"""Runs the commands that arrive over ssh, but ends the connection instead of a join."""
 
 
 @pytest.fixture(scope="module")
@@ -33,32 +32,54 @@ def shell(lab: Lab, machine: str | int, command: str) -> str:
     return done.stdout
 
 
-def stand_in_for_ssh(lab: Lab, path: Path, *, loses: str = "") -> str:
-    """Return a program that runs commands on the machines as ssh would. It fails for commands that contain `loses`."""
-    cases = (
-        f'*{one.name}) exec {shlex.join(lab.backend.command(one, ("sh", "-c")))} "$*";;'
-        for one in lab.plan.node_machines
-    )
-    lost = f'case "$host $*" in *"{loses}"*) echo Connection closed >&2; exit 255;; esac' if loses else ""
-    path.write_text("\n".join(("#!/bin/sh", "host=$1; shift 2", lost, "case $host in", *cases, "esac", "")))
-    path.chmod(0o755)
-    return str(path)
+def write(lab: Lab, machine: int, path: str, text: str) -> None:
+    shell(lab, machine, f"printf %s {shlex.quote(text)} >{path}")
 
 
-def create(ssh: str, answer: str) -> subprocess.CompletedProcess[str]:
-    words = (*PROGRAM, "cluster", "create", "alpha", *HOSTS, "--client-network", "front=10.77.9.0/24", "--ssh", ssh)
-    return subprocess.run(words, input=answer, capture_output=True, text=True, check=False)
+def start_ssh_servers(lab: Lab) -> None:
+    """Let node1 find the other machines by name. They do not know its key yet, and it does not know theirs."""
+    machines = lab.plan.node_machines
+    names = "".join(f"Host {one.name}\nHostName {one.networks[0].address(one.host)}\n" for one in machines)
+    write(lab, 1, "/etc/ssh/ssh_config.d/lab.conf", f"IdentityFile {KEY}\nUserKnownHostsFile {KNOWN}\n{names}")
+    shell(lab, 1, f"ssh-keygen -q -t ed25519 -N '' -f {KEY}")
+    for node in (2, 3):
+        write(lab, node, "/etc/ssh/sshd_config.d/lab.conf", f"AuthorizedKeysFile {ALLOWED}\n")
+        shell(lab, node, "systemctl unmask ssh; systemctl start ssh")
 
 
-def test_one_command_makes_a_cluster_and_goes_on_after_an_interruption(lab: Lab, tmp_path: Path) -> None:
-    ssh = stand_in_for_ssh(lab, tmp_path / "ssh", loses="node3 quorate node join")
-    assert "setup_not_confirmed" in create(ssh, "no\n").stderr
+def create(lab: Lab, answer: str = "yes", hosts: str = "root@node1 root@node2 root@node3") -> tuple[int, str]:
+    """Run the command on node1. Return its exit status and all that it prints."""
+    command = f"echo {answer} | quorate cluster create alpha {hosts} --client-network front=10.77.9.0/24 2>&1"
+    done = backends.run(lab.backend, lab.machine(1), ("sh", "-c", command), limit_s=300.0, capture=True)
+    print(done.stdout)
+    return done.returncode, done.stdout
+
+
+def test_machine_that_ssh_does_not_reach_is_named_with_the_cause_and_the_remedy(lab: Lab) -> None:
+    def refused(cause: str, remedy: str, hosts: str = "root@node1 root@node2 root@node3") -> None:
+        status, said = create(lab, hosts=hosts)
+        assert (status, cause in said, remedy in said) == (2, True, True), said
+        assert "not configured" in quorate_output(lab, 1, "node", "state")
+
+    start_ssh_servers(lab)
+    refused("Host key verification failed", "log in once by hand")
+    shell(lab, 1, "for node in node2 node3; do ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new $node; done; :")
+    refused("Permission denied", "ssh-copy-id root@node2")
+    for node in (2, 3):
+        write(lab, node, ALLOWED, shell(lab, 1, f"cat {KEY}.pub"))
+    refused("Could not resolve hostname nod3", "correct the name", "root@node1 root@node2 root@nod3")
+    refused("Connection refused", "systemctl start ssh", "root@node1 root@node2 root@node4")
+
+
+def test_one_command_makes_a_cluster_and_goes_on_after_an_interruption(lab: Lab) -> None:
+    assert "setup_not_confirmed" in create(lab, "no")[1]
     assert "not configured" in quorate_output(lab, 1, "node", "state")
-    interrupted = create(ssh, "yes\n")
-    assert (interrupted.returncode, "Connection closed" in interrupted.stderr) == (1, True), interrupted.stderr
-    done = create(stand_in_for_ssh(lab, tmp_path / "ssh"), "yes\n")
-    print(interrupted.stderr, done.stderr, done.stdout, sep="\n")
-    assert "cluster alpha runs on node1, node2, node3" in done.stdout, done.stderr
+    key = shell(lab, 1, f"cat {KEY}.pub")
+    write(lab, 3, ALLOWED, f'command="{LOSE_THE_JOIN}" {key}')
+    status, said = create(lab)
+    assert (status, "closed by remote host" in said) == (1, True), said
+    write(lab, 3, ALLOWED, key)
+    assert "cluster alpha runs on node1, node2, node3" in create(lab)[1]
     assert quorate(lab, 2, "status", "--check").returncode == 0
 
 
@@ -73,7 +94,14 @@ def test_nginx_and_postgresql_are_highly_available_with_one_command_each(lab: La
     print(
         quorate_output(lab, 1, "add", "web", "--unit", "nginx", "--address", "10.77.9.100/24", "--preferred", "node2")
     )
-    print(quorate_output(lab, 1, "add", "db", "--postgresql", "--address", "10.77.9.101/24", "--preferred", "node3"))
+    for wrong in ("10.66.0.5/24", "10.77.9.255"):
+        refused = quorate(lab, 1, "add", "db", "--postgresql", "--address", wrong)
+        print(refused.stderr)
+        assert refused.returncode == 2
+    added = quorate_output(lab, 1, "add", "db", "--postgresql", "--address", "10.77.9.101/24", "--preferred", "node3")
+    print(added)
+    (login,) = (line for line in added.splitlines() if "psql" in line)
+    assert "42" in shell(lab, 3, f"{login.replace('sudo -u postgres', 'runuser -u postgres --')} -c 'SELECT 6 * 7'")
     began = shell(lab, 2, "systemctl show nginx --property MainPID")
     quorate_output(lab, 1, "resource", "restart", "web/address", "--wait")
     quorate_output(lab, 1, "group", "restart", "db", "--wait")

@@ -2,14 +2,31 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
 from collections.abc import Callable
+from typing import Final
 
 from quorate.core.validation.measurements import Measurements, checked, names_in_words, place
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.shown_text import counted
 from quorate.schema.validation import MachineFacts, ValidationCheck
+
+_STEPS: Final = {
+    "Host key verification failed": "log in once by hand, and check the key of the machine",
+    "Permission denied (": "allow your key there: ssh-copy-id {login}",
+    "Could not resolve hostname": "correct the name, or give the address of the machine",
+    "Connection refused": "start the ssh server there: systemctl start ssh",
+    "password is required": "let this user run sudo without a password, or log in as root",
+    "not found": "install the missing program there",
+}
+"""What helps, by a part of the error that ssh or the remote shell prints."""
+
+
+def _step(why: str, login: str) -> str:
+    found = (step for error_text, step in _STEPS.items() if error_text in why)
+    return next(found, "check that the machine is on, and has the package").format(login=shlex.quote(login))
 
 
 def check_answers(measured: Measurements) -> ValidationCheck:
@@ -22,6 +39,7 @@ def check_answers(measured: Measurements) -> ValidationCheck:
             where=place(machine),
             machine=machine,
             problem=why,
+            step=_step(why, measured.logins.get(machine, machine)),
             login=measured.logins.get(machine, machine),
         )
         for machine, why in measured.silent.items()

@@ -82,8 +82,7 @@ PROBLEMS: Final[Messages] = {
     "validation_machine_silent": Message(
         "{machine} cannot be validated: {problem}",
         cause="The command did not get an answer from `quorate validate` on this machine.",
-        remedy="first make this command work without a question: ssh {login!q} quorate --version. If the command is "
-        "not found, install the package there",
+        remedy="{step}. This must work without a question: ssh {login!q} quorate --version",
     ),
     "validation_name_is_loopback": Message(
         "{machine} resolves its own name {host_name} to {address}",
