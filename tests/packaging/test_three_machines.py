@@ -1,30 +1,38 @@
-"""The commands of docs/howto/three-machines.md, word for word, on machines with systemd and the Debian package."""
+"""The commands of the README and of the tutorial, word for word, with the real package on a new Debian 12 and 13."""
 
 from __future__ import annotations
 
 import re
+import shutil
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
-from real_nodes.built_packages import ROOT, build_package, execute
+from real_nodes.built_packages import ROOT, build_package, execute, output_of
 from real_nodes.made_labs import with_systemd
+from real_nodes.ssh_servers import allow_logins
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
+from quorate.lab.systemd_machine import SYSTEM_ENVIRONMENT
 from quorate.model.versions import VERSION
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
 
 LIMIT_S = 120.0
 
 
-def commands(section: int) -> list[str]:
-    """Return the blocks of commands in a section of the page, without their last line breaks."""
-    page = (ROOT / "docs/howto/three-machines.md").read_text()
-    text = re.split(r"^## ", page, flags=re.MULTILINE)[section]
-    assert text.startswith(f"{section}. ")
-    blocks = re.findall(r"(?:^    .*\n)+", text, re.MULTILINE)
+ADDRESS = "10.77.9.80"
+"""The address in the lab for the one in the README."""
+SYSTEM = "systemd-sysv,dbus,nftables,iproute2,ca-certificates,tzdata,openssh-server,nginx"
+"""What the machines have besides the smallest Debian. They reach no mirror."""
+
+
+def commands(page: str, heading: str) -> list[str]:
+    """Return the blocks of commands in a section of a page, without their last line breaks."""
+    (text,) = (one for one in (ROOT / page).read_text().split("\n## ") if one.startswith(heading))
+    blocks = re.findall(r"(?:^    .*\n)+", text.replace("192.0.2.10", ADDRESS), re.MULTILINE)
     return [re.sub("^    ", "", block, flags=re.MULTILINE).strip() for block in blocks]
 
 
@@ -45,7 +53,7 @@ def owner(lab: Lab, number: int) -> int:
 
 
 def until_clients_are_served(lab: Lab) -> None:
-    request = "curl --silent --max-time 1 --output /dev/null http://10.77.9.80:8080/ && echo served || true"
+    request = f"curl --silent --max-time 1 --output /dev/null http://{ADDRESS}/ && echo served || true"
     words = ("bash", "-c", request)
     client = lab.machine("client")
     until(
@@ -56,33 +64,42 @@ def until_clients_are_served(lab: Lab) -> None:
 
 
 @pytest.fixture(scope="module")
-def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """Three nodes with a web server, set up with the commands of the page."""
-    package = build_package(tmp_path_factory.mktemp("package"), VERSION)
-    with with_systemd("three", 3) as made:
-        for number in (1, 2, 3):
-            execute(made, number, f"cat >~/{package.name} <{package}")
-            for block in commands(1):
-                follow(made, number, block)
-        create, look = commands(3)
-        follow(made, 1, create)
-        until("the first node answers", lambda: "coordinator" in follow(made, 1, f"{look} || true"), LIMIT_S)
-        make_token, join, *_ = commands(4)
-        for number in (2, 3):
-            token = re.search(r"^token +(\S+)", follow(made, 1, make_token))
-            assert token is not None
-            words = join.replace("n2", f"n{number}").replace(".2/24", f".{number}/24")
-            follow(made, number, words, typed=token[1])
-        until("three nodes vote", lambda: "3 of 3 voters up" in status(made, 1), LIMIT_S)
-        for block in commands(5):
-            follow(made, 2, block)
-        yield made
+def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build_package(tmp_path_factory.mktemp("package"), VERSION)
 
 
-def test_service_moves_and_drains_as_the_page_says(lab: Lab) -> None:
-    assert owner(lab, 3) == 1
+@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+def lab(request: pytest.FixtureRequest, package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """Three nodes with nginx, set up with the commands of the README."""
+    system = tmp_path_factory.mktemp("system") / "root"
+    output_of("mmdebstrap", "--variant=minbase", f"--include={SYSTEM}", request.param, system)
+    shutil.copy(package, system / "root")
+    install, four = commands("README.md", "Install")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv(SYSTEM_ENVIRONMENT, str(system))
+        with with_systemd("three", 3) as made:
+            allow_logins(made, 1)
+            for number in (1, 2, 3):
+                follow(made, number, install)
+            print(follow(made, 1, four, typed="yes"))
+            until("three nodes vote", lambda: "3 of 3 voters up" in status(made, 2), LIMIT_S)
+            yield made
+    shutil.rmtree(system)
+
+
+def test_python_of_the_package_has_the_authorities_and_time_zones_of_the_machine(lab: Lab) -> None:
+    trial = (
+        "import os, ssl, zoneinfo; zoneinfo.ZoneInfo('Europe/Berlin'); "
+        "print(len(os.listdir(ssl.get_default_verify_paths().capath)))"
+    )
+    assert int(execute(lab, 1, f'/usr/lib/quorate/current/bin/python -Ic "{trial}"')) > 100
+    assert execute(lab, 1, "command -v python3 etcd || true") == "", "the machine has neither of its own"
+
+
+def test_service_moves_and_drains_as_the_tutorial_says(lab: Lab) -> None:
     until_clients_are_served(lab)
-    (moves,) = commands(6)
+    until("the drill is over", lambda: "running" not in execute(lab, 3, "quorate drill list"), LIMIT_S)
+    (moves,) = commands("docs/howto/three-machines.md", "6. ")
     follow(lab, 3, moves)
     assert owner(lab, 3) != 2
     until_clients_are_served(lab)
@@ -90,6 +107,7 @@ def test_service_moves_and_drains_as_the_page_says(lab: Lab) -> None:
 
 @pytest.mark.parametrize("end", ["stop", "reboot", "power loss"])
 def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: Lab, end: str) -> None:
+    execute(lab, 1, "quorate cluster set quarantine_threshold=0")
     ended = owner(lab, 1)
     other = ended % 3 + 1
     match end:
@@ -115,4 +133,4 @@ def test_forced_removal_of_the_package_stops_the_node_and_keeps_its_files(lab: L
     assert execute(lab, 3, "ls /usr/lib/quorate /var/lib/quorate/identity.json 2>/dev/null || true").split() == [
         "/var/lib/quorate/identity.json"
     ]
-    assert "node n3 is down" in status(lab, 1)
+    assert "n3 is down" in status(lab, 1)

@@ -122,6 +122,8 @@ def create(
 
 
 def _on_this_machine(session: Session, options: SetupOptions) -> None:
+    import ipaddress
+
     from quorate.model.base import replace, with_all_fields
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.create import create_cluster
@@ -134,6 +136,13 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
         elif progress.type == "end" and progress.severity == "info":
             say_step(f"{progress.percent:3} %  {progress.phase}: done")
 
+    def own_addresses(networks: dict[str, str]) -> dict[str, str]:
+        """Replace each subnet by the address that this machine has in it."""
+        in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(own_interfaces())}
+        return {name: in_subnet.get(given, given) for name, given in networks.items()}
+
+    networks, client_networks = own_addresses(options.networks), own_addresses(options.client_networks)
+    options = replace(options, networks=networks, client_networks=client_networks)
     own = [one for one in own_interfaces() if ":" not in one and one not in options.client_networks.values()]
     if not options.networks and len(own) == 1:  # with more, only the other machines could show which ones are shared
         options = replace(options, networks={"a": own[0]})

@@ -1,0 +1,115 @@
+"""A release from a tag: equal twice, signed, accepted by the checkers of packages, and usable with glibc 2.34."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from real_nodes.built_packages import ROOT, output_of
+
+from quorate.model.versions import VERSION
+
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1500)]
+
+TRIAL = """
+import importlib, pkgutil, ssl, sys, zoneinfo, quorate
+for module in pkgutil.walk_packages(quorate.__path__, "quorate."):
+    if not module.name.endswith("__main__"):
+        importlib.import_module(module.name)
+import obstore, os, psycopg.pq, signal
+signal.pidfd_send_signal(os.pidfd_open(os.getpid()), 0)
+os.memfd_create("trial")
+print(open("/proc/self/maps").read())
+"""
+
+
+def shell(script: str) -> str:
+    return output_of("bash", "-euc", script)
+
+
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """The working files with a tag, and a key for signatures."""
+    folder = tmp_path_factory.mktemp("clone")
+    shell(f"""
+        cd {ROOT}; git ls-files -z | xargs -0 cp --parents -t {folder}; mkdir -p build/inputs; cd {folder}
+        sed -i 's/(not released)/(2026-01-01)/' CHANGELOG.md
+        git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm release
+        git tag v{VERSION}
+        ln -s {ROOT}/.venv .; mkdir build; ln -s {ROOT}/build/inputs build
+        printf '#!/bin/sh\\n' >scripts/setup  # it would install this folder into the environment
+        mkdir -m 700 keys; GNUPGHOME=$PWD/keys gpg -q --batch --passphrase '' --quick-gen-key test ed25519
+    """)
+    yield folder
+    shell(f"GNUPGHOME={folder}/keys gpgconf --kill all")
+
+
+@pytest.fixture(scope="module")
+def release(clone: Path) -> Path:
+    return clone / shell(f"cd {clone}; GNUPGHOME=$PWD/keys QUORATE_SIGNING_KEY=test scripts/release v{VERSION}")
+
+
+@pytest.fixture(scope="module")
+def program(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The folder of the program, from the RPM."""
+    folder = tmp_path_factory.mktemp("rpm")
+    shell(f"cd {folder}; rpm2archive -n - <$(ls {release}/*.rpm) | tar -x")
+    return folder / "usr/lib/quorate/package"
+
+
+def test_wrong_tag_is_refused_with_all_problems(clone: Path) -> None:
+    said = shell(f"cd {clone}; git tag v9; ! QUORATE_SIGNING_KEY=none GNUPGHOME=$PWD/keys scripts/release v9 2>&1")
+    assert [word in said for word in ("pyproject.toml", "CHANGELOG.md", "no secret key")] == [True] * 3, said
+    assert not (clone / "dist/9").exists()
+
+
+def test_two_releases_from_one_tag_are_equal(clone: Path, release: Path, tmp_path: Path) -> None:
+    shell(f"cd {clone}; umask 077; TZ=Asia/Tokyo scripts/release v{VERSION} --to {tmp_path}/again")
+    for name in ("SHA256SUMS", "apt/Release"):
+        assert (tmp_path / "again" / name).read_text() == (release / name).read_text()
+
+
+def test_apt_takes_the_package_from_the_signed_repository(clone: Path, release: Path, tmp_path: Path) -> None:
+    shell(f"cd {release}; sha256sum -c SHA256SUMS; gpgv --keyring $PWD/apt/quorate.gpg SHA256SUMS.asc SHA256SUMS")
+    (tmp_path / "sources.list").write_text(f"deb [signed-by={release}/apt/quorate.gpg] copy:{release}/apt ./\n")
+    own = f"-o Dir::Etc={tmp_path} -o Dir::State::Lists={tmp_path} -o Dir::Cache={tmp_path} -o APT::Sandbox::User=root"
+    shell(f"cd {tmp_path}; apt-get {own} --error-on=any update; apt-get {own} download quorate")
+    assert (tmp_path / next(release.glob("*.deb")).name).exists()
+
+
+def test_checkers_of_packages_find_no_error_that_is_not_explained(release: Path) -> None:
+    shell(f"lintian --fail-on error --display-level '>=error' {release}/*.deb")
+    assert ": E: " not in shell(f"rpmlint --config {ROOT}/packaging/rpm/rpmlint.toml {release}/*.rpm")
+
+
+def test_every_component_is_listed_and_has_its_licence(release: Path, program: Path) -> None:
+    components = json.loads(next(release.glob("*.cdx.json")).read_text())["components"]
+    assert {"python", "openssl", "libpq", "etcd", "golang-google-grpc", "click"} <= {one["name"] for one in components}
+    for one in components:
+        name = one["name"]
+        if one["purl"].startswith("pkg:pypi/"):
+            (folder,) = (
+                path for path in program.rglob("*.dist-info") if f"\nName: {name}\n" in (path / "METADATA").read_text()
+            )
+            assert [path for path in folder.rglob("*") if re.match("LICEN[CS]E|COPYING", path.name)], name
+        else:
+            assert (program / "licences" / name).exists() or (program / "licences/etcd" / name).exists()
+
+
+def test_files_run_with_the_c_library_of_rhel_9_and_with_their_own_libpq(program: Path, tmp_path: Path) -> None:
+    options = f"--root-prefix {ROOT}/build/inputs/conda --override-channels --channel conda-forge"
+    shell(f"micromamba create -qy --prefix {tmp_path}/old {options} sysroot_linux-64=2.34 libgcc")
+    (loader,) = (tmp_path / "old").glob("*/sysroot/lib64/ld-linux-x86-64.so.2")
+    old = (loader, "--library-path", f"{loader.parent}:{tmp_path}/old/lib")
+    assert "etcd Version" in output_of(*old, program / "bin/etcd", "--version")
+    loaded = set(
+        re.findall(r"/\S+/(?:libc|libpq|libssl)\.so\S*", output_of(*old, program / "bin/python", "-Ic", TRIAL))
+    )
+    assert {Path(one).name.partition(".")[0]: Path(one).parent for one in loaded} == {
+        "libc": loader.parent.resolve(),
+        "libpq": program / "lib",
+        "libssl": program / "lib",
+    }
