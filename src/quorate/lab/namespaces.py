@@ -60,9 +60,10 @@ class Namespaces:
         words = python_module("quorate.lab.first_process", machine.name, str(folder), str(self._folder / LEDGER_FILE))
         if systemd:
             words += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
+        system = {name: value for name, value in os.environ.items() if name == systemd_machine.SYSTEM_ENVIRONMENT}
         starting = subprocess.Popen(
             _join(self._group_of(machine), words),
-            env=self.environment(machine),
+            env=self.environment(machine) | system,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,

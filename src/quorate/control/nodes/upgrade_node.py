@@ -70,5 +70,5 @@ def _former_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
     if not spec.votes or etcd.restarts or not etcd.running or etcd.installed in {"", etcd.running}:
         return []
     verb = "upgrade" if can_spare(view, node) else "restart"
-    versions = {"running": etcd.running, "installed": etcd.installed}
-    return [warning("member_runs_former_etcd", where=f"node.{spec.name}", node=spec.name, verb=verb, **versions)]
+    where, old, new = f"node.{spec.name}", etcd.running, etcd.installed
+    return [warning("member_runs_former_etcd", where=where, node=spec.name, verb=verb, running=old, installed=new)]

@@ -38,8 +38,8 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.USER_ONLY,
             default="",
-            words="folder with the programs of PostgreSQL; empty: the installed version that the data need, and the "
-            "newest one for a new database",
+            words="folder with the programs of PostgreSQL; by default, the version that the data need, or the "
+            "newest one if there are no data yet",
         ),
         TAKE_OVER,
         port_property(5432, "TCP port of the database, the same on all nodes"),
