@@ -96,6 +96,17 @@ async def test_request_that_follows_a_change_never_changes_anything(rest: Rest) 
     assert rest.world.engine.engine.revision == revision
 
 
+async def test_request_that_follows_several_changes_learns_that_their_group_has_started(rest: Rest) -> None:
+    created = [{"path": "/v1/groups", "body": {"name": "web"}}, {"path": "/v1/resources", "body": SITE}]
+    body, given = {"changes": [*created, {"path": "/v1/groups/web/start"}]}, {"change_id": change_id(rest)}
+    async with rest.local() as http:
+        given |= {"follow": (await http.post("/v1/changes", json=body, params=given)).json()["id"], "wait_s": "0.05"}
+        assert (await http.post("/v1/changes", json=body, params=given)).json()["outcome"] == "pending"
+        await rest.world.assign("web", 1)
+        await rest.world.report_desired_states("web")
+        assert (await http.post("/v1/changes", json=body, params=given)).json()["outcome"] == "done"
+
+
 async def test_wrong_id_of_a_change_is_refused(rest: Rest) -> None:
     async with rest.local() as http:
 

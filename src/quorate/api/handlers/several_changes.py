@@ -16,7 +16,7 @@ from quorate.api.inputs import read_fields
 from quorate.control.execution.access import Role, require_role
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
 from quorate.control.execution.combine import CombinedChange
-from quorate.control.execution.lookup import find_resource
+from quorate.control.execution.lookup import find_group, find_resource
 from quorate.control.execution.wait import Condition, all_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
@@ -75,6 +75,8 @@ class _Part(LocalValue):
     until: MakeCondition | None
     id: str
     """The id of the object that the change may create."""
+    group: str = ""
+    """The name of the group that the path of the request names, if any."""
 
 
 class _NotedCall(Call[Any]):
@@ -156,7 +158,8 @@ async def _note(call: Call[SeveralChanges], known: tuple[SingleRoute, ...], requ
     body = read_fields(request.body, route.input_type)
     noted = _NotedCall(call.context, call.caller, path, query, body, call.ask)
     await route.handler(noted)
-    return noted.parts
+    group = next(iter(path.values()), "") if route.path.startswith("/v1/groups/") else ""
+    return [replace(part, group=group) for part in noted.parts]
 
 
 def _names_in(pattern: str, path: str) -> dict[str, str] | None:
@@ -217,9 +220,13 @@ def _at(number: int, problems: Iterable[Problem]) -> list[Problem]:
 def _all_met(view: ClusterView, parts: list[_Part], done: list[ChangeResult]) -> Condition:
     """Return the condition that every change has taken effect.
 
-    If the request was sent again, its changes were made earlier, and their results are not known any more. Then the
-    answer is that the effect may still come.
+    If the request was sent again, its changes were made earlier, and their results are not known any more. A change of
+    a group is then found by the name of the group. Of other changes, the answer is that the effect may still come.
     """
+    if len(done) != len(parts):
+        parts = [part for part in parts if part.until not in {None, always_met}]
+        groups = [find_group(view, part.group, []) for part in parts]
+        done = [ChangeResult(id=group.id, name=group.name) for group in groups if group is not None]
     if len(done) != len(parts):
         return lambda _: "pending"
     return all_of([part.until(view, one) for part, one in zip(parts, done, strict=True) if part.until is not None])
