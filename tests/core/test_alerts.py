@@ -8,8 +8,10 @@ from quorate.core.alerts import GONE_S, HOLD_S, MOST_TRIES, START_HOLD_S, AlertW
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import Alert, AlertReceiver
+from quorate.model.base import replace
 from quorate.model.drills import Drill
 from quorate.model.incident import Incident, IncidentGroup
+from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Severity
 
 
@@ -104,6 +106,28 @@ def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> No
     assert cluster.at(601.0) == []
     assert cluster.told(601.0) == [("old", "began")]
     assert cluster.told(9000.0) == []
+
+
+def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> None:
+    incidents = AlertReceiver(name="incidents", way="mail", target="a@b", kinds=("incident",))
+    cluster = Cluster(incidents, AlertReceiver(name="all", way="mail", target="a@b"))
+    cluster.view.nodes[1] = Known(NodeSpec(node=1, name="n1"), 1)
+    down, fragile = (
+        replace(problem("node_not_up", Severity.WARNING), where="node.n1"),
+        problem("store_no_further_loss", Severity.WARNING),
+    )
+    incident = Incident(
+        id="7", cause="node_lost", nodes=(1,), sentence="n1 failed; web moved", began_s=1.0, duration_ms=9
+    )
+    cluster.view.incidents["7"] = Known(incident, 1)
+    assert cluster.at(3.0, down, fragile)[0].consequences == ("web moved", fragile.what)
+    assert sorted(cluster.told(3.0)) == [("all", "began"), ("incidents", "began")]
+    assert [alert.kind for alert in cluster.at(99.0, down, fragile)] == [fragile.code]
+    assert cluster.told(99.0) == []
+    for now_s in (200.0, 200.0 + GONE_S):
+        cluster.at(now_s, fragile)
+    assert cluster.told(220.0) == [("all", "ended")]
+    assert cluster.told(200.0 + HOLD_S["warning"]) == [("all", "began")], "the warning has outlasted its cause"
 
 
 def test_failure_that_a_drill_has_caused_is_told_as_a_drill() -> None:

@@ -6,11 +6,12 @@ between the message and the record, its successor sends the same alert again, wi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final, Literal
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import CLOCK_DIFFERENCE_S
+from quorate.core.reasons import node_name
 from quorate.model.alerts import INCIDENT, Alert, AlertReceiver, AlertSeverity, Delivery
 from quorate.model.base import MutableState, replace
 from quorate.model.incident import Incident
@@ -30,6 +31,11 @@ LONGEST_RETRY_S: Final = 600.0
 MOST_TRIES: Final = 150
 """The number of attempts for one message, which take about a day."""
 ALERTS_KEPT: Final = 100
+NODE_DOWN: Final = "node_not_up"
+AFTER_NODE_LOSS: Final = frozenset({"store_no_further_loss", "no_failover_target"})
+"""The warnings that the loss of a node can cause. The alert about the node includes them."""
+TOGETHER_S: Final = 10.0
+"""A problem that is so much older than the loss of a node has another cause (seconds)."""
 
 Phase = Literal["began", "ended"]
 Condition = tuple[str, str]
@@ -56,16 +62,48 @@ class AlertWatch(MutableState):
         present = {(one.code, one.where): one for one in problems}
         # If the clock was set back, the times begin again.
         self._since = {condition: min(self._since.get(condition, now_s), now_s) for condition in present}
+        new = {condition: problem for condition, problem in present.items() if condition not in open_alerts}
+        incidents = list(_new_incidents(view, now_s))
+        losses = _node_losses(view, incidents)  # a failure that moved groups is told at once
         made = [
             _alert(problem, make_id(), self._since[condition])
-            for condition, problem in present.items()
-            if condition not in open_alerts and now_s - self._since[condition] >= _hold_s(problem)
+            for condition, problem in new.items()
+            if condition in losses or now_s - self._since[condition] >= _hold_s(problem)
         ]
+        made = [self._with_consequences(one, new, losses) if one.kind == NODE_DOWN else one for one in made]
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in present}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
         ended = [replace(gone[own], ended_s=since) for own, since in self._gone.items() if now_s - since >= GONE_S]
         self.waits = len(ended) < len(gone) or len(made) < len(present.keys() - open_alerts.keys())
-        return [*made, *ended, *_new_incidents(view, now_s)]
+        return [*sorted(made, key=lambda one: not one.includes), *ended, *incidents]
+
+    def _with_consequences(
+        self, alert: Alert, new: Mapping[Condition, Problem], losses: Mapping[Condition, Alert]
+    ) -> Alert:
+        """Return the alert about a node that is down, with its incident and the warnings that began with it."""
+        found = {
+            condition: problem.what
+            for condition, problem in new.items()
+            if problem.code in AFTER_NODE_LOSS and self._since[condition] >= alert.began_s - TOGETHER_S
+        }
+        if (incident := losses.get((alert.kind, alert.subject))) is not None:
+            outcome = incident.what.partition("; ")[2] or incident.what  # its first part names the node again
+            found = {(incident.kind, incident.subject): outcome, **found}
+            alert = replace(alert, next_step=f"{alert.next_step}; {incident.next_step}")
+        return replace(alert, includes=tuple(found), consequences=tuple(found.values()))
+
+
+def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[Condition, Alert]:
+    """Return the alerts about incidents in which nodes were lost, by the problem that each of these nodes has now.
+
+    An incident that is an error, or a drill, keeps its own message.
+    """
+    found = dict[Condition, Alert]()
+    for alert in incidents:
+        incident = view.incidents[alert.subject.partition(".")[2]].record
+        if incident.cause == "node_lost" and alert.severity == "warning" and not _belongs_to_drill(view, incident):
+            found |= {(NODE_DOWN, f"node.{node_name(view, node)}"): alert for node in incident.nodes}
+    return found
 
 
 def _alert(problem: Problem, own: str, began_s: float) -> Alert:
@@ -129,6 +167,15 @@ def wants(receiver: AlertReceiver, alert: Alert) -> bool:
     return is_severe and (not receiver.kinds or alert.kind in receiver.kinds) and alert.began_s >= receiver.since_s
 
 
+def including(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
+    """Yield the alerts whose messages tell of this one. A problem that outlasts its cause needs its own message."""
+    for other in (known.record for known in view.alerts.values()):
+        is_older = alert.lasts and 0 < alert.ended_s < other.began_s
+        outlasts = other.ended_s and (alert.ended_s or now_s) >= other.ended_s + HOLD_S["warning"]
+        if (alert.kind, alert.subject) in other.includes and not is_older and not outlasts:
+            yield other
+
+
 def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, AlertReceiver, Phase]]:
     """Yield each message that must be sent now, the oldest alert first.
 
@@ -145,6 +192,7 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
                 and told.tries < MOST_TRIES
                 and abs(now_s - told.tried_s) >= pause_s  # a clock can have been set back
                 and wants(known.record, alert)
+                and (told.began or not any(wants(known.record, other) for other in including(view, alert, now_s)))
             ):
                 yield alert, known.record, phase
 

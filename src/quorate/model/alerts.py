@@ -70,8 +70,17 @@ class Alert(Value, frozen=True, kw_only=True):
     """The wall time at which the alert began, in seconds."""
     ended_s: float = 0.0
     """The wall time at which the problem was gone, in seconds; or 0."""
+    includes: tuple[tuple[str, str], ...] = ()
+    """The kind and subject of each alert that has the same cause. Those who get this alert do not get these."""
+    consequences: tuple[str, ...] = ()
+    """What these alerts say, for the message about the beginning."""
     deliveries: dict[str, Delivery] = {}
     """What became of the messages, by the receiver's name in lower case."""
+
+    @property
+    def whole_text(self) -> str:
+        """Return what has happened, with its consequences."""
+        return "; ".join((self.what, *self.consequences))
 
     @property
     def lasts(self) -> bool:

@@ -17,7 +17,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, as_of, utc_text
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.alerts import MOST_TRIES
+from quorate.core.alerts import MOST_TRIES, including
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -191,10 +191,12 @@ def list_alerts(context: ReadContext) -> AlertList:
     """Return the newest alerts, the newest first."""
     view = context.view
     alerts = sorted((known.record for known in view.alerts.values()), key=lambda one: -one.began_s)
-    return AlertList(as_of=as_of(context), alerts=tuple(_alert(view, one) for one in alerts))
+    return AlertList(as_of=as_of(context), alerts=tuple(_alert(view, one, context.wall_time_s()) for one in alerts))
 
 
-def _alert(view: ClusterView, alert: Alert) -> AlertView:
+def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
+    tellers = (*including(view, alert, wall_s), alert)
+    deliveries = {name: told for one in tellers for name, told in one.deliveries.items()}
     return AlertView(
         id=alert.id,
         kind=alert.kind,
@@ -204,7 +206,7 @@ def _alert(view: ClusterView, alert: Alert) -> AlertView:
         next_step=alert.next_step,
         began_at=utc_text(alert.began_s),
         ended_at=utc_text(alert.ended_s) if alert.ended_s else "",
-        deliveries=tuple(_delivery(view, name, told) for name, told in sorted(alert.deliveries.items())),
+        deliveries=tuple(_delivery(view, name, told) for name, told in sorted(deliveries.items())),
     )
 
 

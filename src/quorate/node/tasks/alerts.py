@@ -189,7 +189,8 @@ class AlertTask:
 def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
     """Return the message that tells a receiver about an alert."""
     has_ended = phase == "ended"
-    words = f"ended: {alert.what}" if has_ended else f"{alert.severity}: {alert.what}"
+    what = alert.what if has_ended else alert.whole_text
+    words = f"ended: {what}" if has_ended else f"{alert.severity}: {what}"
     return AlertMessage(
         id=alert.id,
         state=phase,
@@ -197,7 +198,7 @@ def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
         severity=alert.severity,
         kind=alert.kind,
         subject=alert.subject,
-        what=alert.what,
+        what=what,
         next_step="" if has_ended else alert.next_step,
         at=utc_text(alert.ended_s if has_ended else alert.began_s),
         text=f"{cluster}: {words}" + (f". What to do: {alert.next_step}" if alert.next_step and not has_ended else ""),
