@@ -24,15 +24,18 @@ from quorate.core.alerts import AlertWatch, due_messages, with_result
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.core.membership.deletion_of_node import deletion_of_node
+from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, replace
-from quorate.model.membership import SuspicionRecord
+from quorate.model.membership import JoinRequest, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, EvictedNode, NodeSpec
 from quorate.model.problems import Problem
+from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
 from quorate.model.records import Delete
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
+from quorate.model.resources.replication import DurabilityRecord, ReplicationRecord, Setting
 from quorate.model.resources.workload import ResourceFlags
 from quorate.node.tasks.alerts import message_of
 from quorate.output.render import plain_lines
@@ -50,6 +53,7 @@ _EVENTS: Final = {
     r"ann moves (\S+) to (\S+)": "moved",
 }
 """Lines of a script that the truth must know, each with its event."""
+_COPY: Final = ReplicaState(data="d", position=(1, 1), complete=True)
 
 
 class ReaderStage(GroupStage):
@@ -222,8 +226,7 @@ class ReaderStage(GroupStage):
         """The resource fails now if it runs, and at every start."""
         self.cluster.errors[name] = error
         self.fails_to_start(name, node)
-        runs = [state for _, _, own, state in self.cluster.host_reports if own == name][-1:] == ["online"]
-        return self.crashes_with(name, error) if runs else ()
+        return self.crashes_with(name, error) if self._runs(name) else ()
 
     def crashes_with(self, name: str, error: str) -> Iterable[str]:
         self.cluster.reports(name, "failed", error)
@@ -239,6 +242,80 @@ class ReaderStage(GroupStage):
         self.cluster.flags[name] = ResourceFlags(check=result)
         self.cluster.reports(name, "online", "")
         return self.settle()
+
+    def gets_setting(self, name: str, setting: str, value: str) -> Iterable[str]:
+        """A resource that runs keeps the old value, as its host reports."""
+        spec = self.view.resources[name].record
+        self.cluster.put(keys.SPEC_RESOURCE + name, replace(spec, properties={**spec.properties, setting: value}))
+        if self._runs(name):
+            self.cluster.flags[name] = ResourceFlags(waiting_properties=(setting,))
+            self.cluster.reports(name, "online", "")
+            del self.cluster.flags[name]
+        return self.settle()
+
+    def _runs(self, name: str) -> bool:
+        return [state for _, _, own, state in self.cluster.host_reports if own == name][-1:] == ["online"]
+
+    def asks_to_join(self, name: str) -> Iterable[str]:
+        node = self._number(name)
+        self._happens("asks to join", name)
+        self.cluster.put(keys.JOIN + str(node), JoinRequest(node=node, incarnation=f"{node}.new"))
+        return ()
+
+    def all_start_again(self, missing: str) -> Iterable[str]:
+        for name in self._names.values():
+            self._happens("shut down", name)
+            if name != missing:
+                self._happens("started", name)
+        return self.forms(f"without {missing}")
+
+    def light_witness(self) -> Iterable[str]:
+        self._happens("configured", "light witness")
+        self.cluster.put(keys.SPEC_QUORUM, QuorumSpec(model="light_witness", kind="share", path="/mnt/witness"))
+        return [line for name in self._names.values() for line in self.asks_witness(name)]
+
+    def asks_witness(self, name: str, error: str = "") -> Iterable[str]:
+        node = self._number(name)
+        if error:
+            self._happens("misses the witness", name)
+        fact = QuorumFact(
+            incarnation=self.cluster.incarnation(node), reached=not error, record_opened=not error, problem=error
+        )
+        self.cluster.put(keys.fact(node, "quorum"), fact)
+        return ()
+
+    # ---------------------------------------------------------------- replicas
+
+    def has_replicas(self, name: str) -> Iterable[str]:
+        spec = self.view.resources[name].record
+        self.cluster.put(keys.SPEC_RESOURCE + name, replace(spec, is_replicated=True))
+        for node in self.view.authority.up():
+            self.cluster.replica_reports(name, node, ReplicaState())
+        return self.settle()
+
+    def copied(self, name: str, names: str) -> Iterable[str]:
+        """These nodes have the data now. The first one is the primary, and relies on the others."""
+        primary, *members = map(self._number, names.split(" and "))
+        for node in (primary, *members):
+            self._happens("copied", self._names[node])
+            self.cluster.replica_reports(name, node, _COPY)
+        durability = DurabilityRecord(primary=primary, setting=Setting(members=tuple(members), copies=len(members[:1])))
+        self.cluster.put(keys.REPLICATION + name, ReplicationRecord(data="d", durability=(durability,), generation=1))
+        return self.settle()
+
+    def replicas_answer(self, name: str, names: str) -> Iterable[str]:
+        """The first node becomes the primary, and the others follow it."""
+        number = self.view.assignments[self.view.resources[name].record.group].record.number
+        for node in names.split(" and "):
+            self.cluster.replica_reports(name, self._number(node), replace(_COPY, number=number))
+        return [*self.settle(), *self.copied(name, names)]
+
+    def replica_fails(self, name: str, node: str, error: str) -> Iterable[str]:
+        self._happens("replica fails", node)
+        self.cluster.replica_reports(name, self._number(node), replace(_COPY, problem=error))
+        return self.settle()
+
+    # ---------------------------------------------------------------- time
 
     def time_passes(self, amount: str, unit: str) -> Iterable[str]:
         """Most of a long time passes at once, because nothing is due then."""
@@ -292,6 +369,15 @@ class ReaderStage(GroupStage):
         Verb("{name} crashes: {error...}", crashes_with),
         Verb("{name} does not stop: {error...}", hangs),
         Verb("the check of {name} fails: {error...}", check_fails),
+        Verb("{name} gets the {setting} {value}", gets_setting),
+        Verb("{name} asks to join", asks_to_join),
+        Verb("all nodes are shut down, and start again without {missing}", all_start_again),
+        Verb("a light witness", light_witness),
+        Verb("{name} does not reach the witness: {error...}", asks_witness),
+        Verb("{name} has replicas", has_replicas),
+        Verb("the data of {name} are on {names...}", copied),
+        Verb("the replicas of {name} answer on {names...}", replicas_answer),
+        Verb("the replica of {name} on {node} fails: {error...}", replica_fails),
         Verb("{amount} {unit} pass", time_passes),
         *GroupStage.verbs,
     )

@@ -12,10 +12,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
 from quorate.core.group_run.start_order import StartOrder
+from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Absent, Change, Delete, Equals, Guard, Position, Unchanged, Write
+from quorate.model.resources.replication import ReplicaFact
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
@@ -172,6 +174,20 @@ class SmallCluster:
                 )
             case Respecify():
                 return
+
+    def replica_reports(self, resource: str, node: int, state: ReplicaState) -> None:
+        """Let the host of a replica report its state, and write that into the database."""
+        self._group_owners[node].replicas.reported(resource, state)
+        fact = ReplicaFact(
+            incarnation=self.incarnation(node),
+            number=state.number,
+            data=state.data,
+            position=state.position,
+            complete=state.complete,
+            has_data=state.complete,
+            problem=state.problem,
+        )
+        self.put(keys.fact_replica(node, resource), fact)
 
     def reports(self, resource: str, state: ResourceState, detail: str) -> None:
         """Let the host of a running resource report this state."""

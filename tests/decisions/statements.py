@@ -66,6 +66,12 @@ class Truth:
     def is_up(self, node: str) -> bool:
         return self.last(node, LIVES) == "started"
 
+    def is_joining(self, node: str) -> bool:
+        return self.last(node, (*LIVES, "asks to join")) == "asks to join"
+
+    def has_data(self, node: str) -> bool:
+        return self.is_up(node) and bool(self.times("copied", node))
+
     def asked(self, node: str) -> str:
         return self.last(node, ("paused", "drained", "resumed"))
 
@@ -120,7 +126,8 @@ class Truth:
             self.number(node) in (r.possible_owners or [self.number(node)]) for r in self.members(self.group)
         )
         is_open = self.is_up(node) and self.asked(node) in {"", "resumed"} and not self.times("maintained", node)
-        return is_open and is_possible and not self.has_rival(node) and not self.times("lacks unit", node)
+        has_copy = self.has_data(node) or not any(event.what == "copied" for event in self.events)
+        return is_open and is_possible and has_copy and not self.has_rival(node) and not self.times("lacks unit", node)
 
     def are_best(self, nodes: list[str]) -> bool:
         """Return True if these nodes may run the group, and no other node is better by preference or load."""
@@ -164,6 +171,7 @@ def _group_row(t: Truth, group: str, state: str, node: str) -> bool:
         "online": t.runs(group, node),
         "failed": t.has_failed(group, node) or t.last(node, LIVES) == "lost",
         "suspended": bool(t.times("cut off", node)),
+        "starting": "offline" in states and any(one.is_replicated for one in t.members(group)) and not t.has_data(node),
         "partly online": states == {"online", "offline"},
         "stopping": bool(states & {"stopping", "unable_to_stop"}),
     }.get(state, states == {"offline"} and not t.is_served(group))
@@ -174,6 +182,7 @@ def _node_row(t: Truth, node: str, state: str, groups: str) -> bool:
     elsewhere = {group for group in each(groups) if t.is_served(group)} - runs
     expected = {"paused": {"paused"}, "drained": {"paused", "draining"}}.get(t.asked(node), {"up"})
     expected = {"suspended"} if t.times("cut off", node) else expected if t.is_up(node) else {"down"}
+    expected = {"joining"} if t.is_joining(node) else expected
     return state in expected and runs <= set(each(groups)) and not elsewhere
 
 
@@ -193,6 +202,9 @@ def _incident_row(t: Truth, nodes: str, sentence: str) -> bool:
 
 def _voters(t: Truth, up: str, voters: str, needed: str, outlook: str) -> bool:
     spare = int(up) - int(needed)
+    spare += bool(t.times("configured", "light witness")) and not any(
+        t.times("misses the witness", n) for n in t.nodes()
+    )
     is_counted = (int(up), int(voters), int(needed)) == (
         sum(map(t.is_up, t.nodes())),
         len(t.nodes()),
@@ -218,7 +230,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"^{G} runs on {N}": lambda t, g, n: t.runs(g, n),
     r"^{G} (?:does not run|is on hold|is suspended|is down)": lambda t, g: not t.is_served(g),
     r"^{G} is (?:down|stuck) on {N}": lambda t, g, n: t.has_failed(g, n),
-    r"^{G} is (partly online|stopping) on {N}": _group_row,
+    r"^{G} is (partly online|starting|stopping) on {N}": _group_row,
     r"{G} is moving(?: from {N})? to {N}": lambda t, g, n, to: (
         t.is_up(to) and not t.runs(g, to) and (not n or t.states(g, n) != {"offline"})
     ),
@@ -237,7 +249,9 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"(?:depends on|see the error of) group {G}": lambda t, g: not t.is_served(g),
     r"group {G} requires the proof '(\w+)'": lambda t, g, proof: t.spec(g).required_proof == proof,
     r"{G} cannot leave yet": lambda t, g: not any(map(replace(t, group=g).may_run, t.nodes())),
-    r"no (?:other )?node can take": lambda t: not any(t.may_run(n) and not t.has_failed(t.group, n) for n in t.nodes()),
+    r"no (?:other )?node can take(?! over)": lambda t: (
+        not any(t.may_run(n) and not t.has_failed(t.group, n) for n in t.nodes())
+    ),
     r"if node {N} fails, no other node can run {Gs}": _has_no_target,
     r"(\d+) failures? on {N}": lambda t, count, n: int(count) == len(t.times("failed", t.subject, n)),
     r"earlier failures on {N}": lambda t, n: t.times("failed", t.subject, n),
@@ -275,6 +289,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"{N} ha[sd] no systemd unit": lambda t, n: t.times("lacks unit", n),
     # nodes
     r"{N} is up": lambda t, n: t.is_up(n),
+    r"^{N} is down": lambda t, n: not t.is_joining(n),
     r"(?:{N} is down|has lost its node {N}|it has ended on node {N}|known about {N})": lambda t, *ns: (
         not t.is_up("".join(ns))
     ),
@@ -284,9 +299,15 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     r"{N} is (paused|drained)": lambda t, n, what: t.asked(n) in {what, "drained"},
     r"{N} is draining, as requested{T}": lambda t, n, at: t.is_time(at, t.times("drained", n)),
-    r"{N} is in maintenance(?: since (\S+)Z)?": lambda t, n, at: any(
-        not at or abs(_utc_s(at) - at_s) < SLACK_S for at_s in t.times("maintained", n)
+    r"{N} is in maintenance(?: since (\d\d:\d\d))?": lambda t, n, at: t.is_time(
+        at and f" at {at}", t.times("maintained", n)
     ),
+    r"{N} (?:is joining|has started and will)|will admit node {N}": lambda t, *ns: t.is_joining("".join(ns)),
+    r"solve the reported problem of node {N}": lambda t, n: not t.is_up(n),
+    r"before that, it was stopped{T}": lambda t, at: t.is_time(at, t.times("shut down", t.subject)),
+    r"{N} was in the cluster before the cluster went down": lambda t, n: t.last(n, LIVES) == "shut down",
+    r"the group will start on {N}": lambda t, n: t.are_best([n]),
+    r"{N} does not reach the light witness": lambda t, n: t.times("misses the witness", n),
     r"{N} (?:has no lease|is suspended|knows)": lambda t, n: t.times("cut off", n),
     r"no fence device can switch off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
     r"(\d+) of (\d+) nodes? up": lambda t, up, of: (int(up), int(of)) == (sum(map(t.is_up, t.nodes())), len(t.nodes())),
@@ -296,6 +317,25 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"(\d+) of (\d+) voters up, (\d+) needed; ([\w ]+)": _voters,
     r"voters up: (\d+) of (\d+)": lambda t, up, of: _voters(t, up, of, up, "none may fail"),
     r"(?:^  coordinator +|ms old, from ){N}": lambda t, n: n == min(filter(t.is_up, t.nodes()), key=t.number),
+    # replicas
+    r"the replica of resource \S+ on (?:node )?{N} has a problem|node {N} checks again": lambda t, *ns: t.times(
+        "replica fails", "".join(ns)
+    ),
+    r"the replica of resource \S+ on {N} is not complete|^  {N}  +incomplete$": lambda t, *ns: (
+        not t.times("copied", "".join(ns))
+    ),
+    r"take over group {G} yet, because its data are still being copied to {Ns}": lambda t, g, ns: (
+        t.is_served(g) and set(each(ns)) == {n for n in t.nodes() if not t.times("copied", n)}
+    ),
+    r"each change is on node {N} and on (?:1 of )?{Ns} before": lambda t, *ns: all(
+        t.has_data(n) for n in each(", ".join(ns))
+    ),
+    r"only node {N} has every change": lambda t, n: list(filter(t.has_data, t.nodes())) == [n],
+    r"may be only on {N}, or on {Ns}": lambda t, n, ns: t.came_online(t.group, n) and all(map(t.has_data, each(ns))),
+    r"on {N} had every acknowledged change|^  {N}  +(?:complete|silent)$": lambda t, *ns: t.has_data("".join(ns)),
+    r"wait for the replica on node {N}": lambda t, n: t.has_data(n),
+    r"^  {N}  +primary$": lambda t, n: t.runs(t.group, n) or t.has_failed(t.group, n),
+    r"^  {N}  +node down$|for which the group waits: {N}": lambda t, *ns: not t.is_up("".join(ns)),
     # what would help
     r"(?:start|if) {Ns} (?:on its machine|again|is certainly off)|start {Ns}$": lambda t, *ns: (
         not any(map(t.is_up, each("".join(ns))))
@@ -312,7 +352,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     # tables
     r"^  {G}  +([a-z]+(?: [a-z]+)?)  +o\w+line  +{N}(?:  | →)": _group_row,
-    r"^  {G}  +(online|offline|failed|on hold|suspended|stopping|partly online)  +(?! |o\w+line)": lambda t, g, state: (
+    r"^  {G}  +(o\w+line|failed|on hold|suspended|st\w+ing|partly online)  +(?! |o\w+line)": lambda t, g, state: (
         _group_row(t, g, state, t.subject)
     ),
     r"^  {G}  +(as choice \d|no)  ": lambda t, g, can: replace(t, group=g).may_run(t.subject) == (can != "no"),

@@ -124,9 +124,11 @@ def test_changed_command_line_takes_effect_when_the_resource_is_restarted(lab: L
     assert told.returncode == 0
     assert "takes_effect_at_next_online" in told.stdout + told.stderr
     assert (len(sleepers(lab, 1)), sleepers(lab, 1, other)) == (1, []), "what runs goes on as it is"
+    until("the status says so", lambda: "old value of: command_line" in quorate_output(lab, 1, "status"))
     for verb in ("stop", "start"):
         quorate_output(lab, 1, "resource", verb, "sleeper", "--wait")
     assert (sleepers(lab, 1), len(sleepers(lab, 1, other))) == ([], 1)
+    assert "old value" not in quorate_output(lab, 1, "status")
     quorate_output(lab, 1, "resource", "set", "sleeper", "--set", f"command_line={SLEEPER}")
     for verb in ("stop", "start"):
         quorate_output(lab, 1, "resource", verb, "sleeper", "--wait")

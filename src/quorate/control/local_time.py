@@ -56,6 +56,11 @@ def time_words(view: ClusterView, wall_s: float, at_s: float) -> str:
     return f"{day} at {at:%H:%M:%S}" if at_s > wall_s else f"{day} at {at:%H:%M}"
 
 
+def moment_words(view: ClusterView, wall_s: float, at_s: float) -> str:
+    """Return a time as `time_words` does, for the place after "since" or "until": "22:07" or "3 May at 22:07"."""
+    return time_words(view, wall_s, at_s)[len(" at ") :]
+
+
 def month_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
     """Return the month at a wall time, such as 2026-12, and the wall time at which this month ends."""
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)

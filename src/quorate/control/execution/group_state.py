@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.first_data import CREATING, creates_first_data
 from quorate.core.fencing.required_proof import missing_proof
+from quorate.model.base import replace
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
@@ -77,7 +79,9 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
     if owner.record.state == "up" and assignment.owner in view.lapsed_nodes and not is_frozen:
         return ResourceFact(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
-        return resource_fact(view, resource)
+        fact = resource_fact(view, resource)
+        is_new = fact.state == "offline" and creates_first_data(view, resource)
+        return replace(fact, state="starting", detail=CREATING) if is_new else fact
     needed_proof = missing_proof(view, resource.group)
     if needed_proof is None:
         return ResourceFact(state="offline", detail="its owner has failed")

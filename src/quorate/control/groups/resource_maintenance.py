@@ -86,8 +86,8 @@ def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset
 
 
 def maintenance_words(maintenance: Maintenance) -> str:
-    """Return who began the maintenance, when and why, for people."""
-    return f"by {maintenance.author} since {maintenance.since}: {maintenance.reason}"
+    """Return who began the maintenance and why, for people."""
+    return f"by {maintenance.author}: {maintenance.reason}"
 
 
 def without_maintenance(intent: GroupIntent, *resources: str) -> dict[str, ResourceMaintenance]:

@@ -7,7 +7,8 @@ the wait.
 from __future__ import annotations
 
 from quorate.control.execution.group_state import resource_fact
-from quorate.control.execution.read_context import ReadContext, utc_text
+from quorate.control.execution.read_context import ReadContext
+from quorate.control.local_time import moment_words
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.available_proof import lacks_secrets, nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof, required_level
@@ -29,7 +30,7 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
         error(
             "failover_suspended",
             where="cluster",
-            until=utc_text(found.until_s) if found.until_s else "an operator resumes it",
+            until=moment_words(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
             nodes=counted(found.used, "node"),
             period=f"{found.period_s:.0f}",
             limit=found.limit,

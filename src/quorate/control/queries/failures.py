@@ -16,6 +16,7 @@ from quorate.control.local_time import decision_time_at, time_words
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_warnings, check_words
+from quorate.core.failover.first_data import CREATING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
 from quorate.core.incidents.interruptions import is_out_of_service
@@ -99,6 +100,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
         resource = known.record
         fact = shown_fact(view, resource)
         found += check_warnings(view, resource, fact) + _restart_warnings(view, resource, fact, wall_s)
+        found += _waiting_warnings(view, resource, fact)
         if not (fact.exhausted or fact.flags.embedded):
             continue  # nothing to report; probation alone is no problem
         flags, name, detail = resource_flags(view, resource), view.resource_name(resource), fact.detail or "no details"
@@ -113,6 +115,14 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
             detail = flags["embedded_failure"]
             found.append(warning("embedded_failure", where=where, resource=name, detail=detail))
     return found
+
+
+def _waiting_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact) -> list[Problem]:
+    """Return a warning if a resource runs with old settings. A mistake in the new ones would show in a failover."""
+    name, properties = view.resource_name(resource), ", ".join(fact.flags.waiting_properties)
+    if not properties:
+        return []
+    return [warning("change_not_in_effect", where=f"resource.{name}", resource=name, properties=properties)]
 
 
 def _restart_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact, wall_s: float) -> list[Problem]:
@@ -182,6 +192,8 @@ def _reported_cause(view: ClusterView, group: str) -> str:
             return f"resource {spec.name} does not stop"
         if fact.awaits_check:
             return f"the health check of resource {spec.name} {check_words(spec, fact)}"
+        if fact.state == "starting" and fact.detail == CREATING:
+            return f"resource {spec.name}: {CREATING}"
         if fact.state == "starting" and (fact.restarts or fact.retries) and fact.last_failure:
             return f"resource {spec.name} had failed: {fact.last_failure}"
     return ""

@@ -8,11 +8,11 @@ from functools import partial
 from quorate.control.cluster.certificate import certificate_problems
 from quorate.control.cluster.replace_keys import key_problems
 from quorate.control.cluster.users import user_problems
-from quorate.control.execution.read_context import ReadContext, as_of, not_formed, utc_text
+from quorate.control.execution.read_context import ReadContext, as_of, not_formed
 from quorate.control.groups.checkpoints import checkpoint_problems
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import rule_warnings
-from quorate.control.local_time import decision_time_at, time_words
+from quorate.control.local_time import decision_time_at, moment_words, time_words
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
@@ -45,7 +45,7 @@ from quorate.core.explain.remedies import (
     steps_to_restore_majority,
     steps_to_survive_voter_loss,
 )
-from quorate.core.explain.replicas import failing_replicas
+from quorate.core.explain.replicas import copying_nodes, failing_replicas
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.member_timings import can_spare, outdated_members
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
@@ -234,9 +234,17 @@ def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
     if no_target.not_checked:
         found.append(warning("forecast_incomplete", where="cluster", count=no_target.not_checked))
     for node, groups in no_target.without.items():
-        name, named = node_name(view, node), listed(sorted(view.groups[group].record.name for group in groups), "or")
-        found.append(warning("no_failover_target", where=f"node.{name}", node=name, groups=named))
-    return found
+        stuck = list[str]()
+        for group in groups:
+            own = view.groups[group].record.name
+            if copying := [node_name(view, one) for one in copying_nodes(view, group)]:
+                found.append(warning("replicas_not_ready", where=f"group.{own}", group=own, nodes=listed(copying)))
+            else:
+                stuck.append(own)
+        if stuck:
+            name, named = node_name(view, node), listed(sorted(stuck), "or")
+            found.append(warning("no_failover_target", where=f"node.{name}", node=name, groups=named))
+    return list(dict.fromkeys(found))
 
 
 def _quorum_problems(context: ReadContext) -> list[Problem]:
@@ -309,7 +317,11 @@ def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Prob
 
 
 def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall_s: float) -> Problem:
-    name, until, times = node_name(view, node), utc_text(kept_out.until_s), counted(kept_out.failures, "time")
+    name, until, times = (
+        node_name(view, node),
+        moment_words(view, wall_s, kept_out.until_s),
+        counted(kept_out.failures, "time"),
+    )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))
     if is_needed(view, node):
         return warning("quarantine_suspended", where=where, node=name, times=times, until=until, steps=steps)

@@ -17,6 +17,7 @@ from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
     end_of_maintenance,
     steps_to_accept_group,
+    steps_to_bring_node_up,
     steps_to_get_coordinator,
     steps_to_move_away,
 )
@@ -25,7 +26,7 @@ from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
-from quorate.core.failover.first_data import waits_for_first_data
+from quorate.core.failover.first_data import CREATING, creates_first_data, waits_for_first_data
 from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
@@ -106,6 +107,8 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     resource_steps: dict[str, tuple[str, ...]] = {}
     parts: dict[str, tuple[str, ...]] = {}
     obstacles, help_words = _obstacles(placement_state, group, assignment, resource_steps, parts)
+    if wants_online(view.intent(group.id)):  # last, because a standby is rarely the reason why a group is down
+        _explain_replicas(view, group, assignment, obstacles, help_words, of_owner=False)
     next_decisions = next_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
     maintenance_end = end_of_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
@@ -114,6 +117,13 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
     if assignment is not None and not obstacles and next_decisions.waits:
         help_words = _steps_to_leave(placement_state, group, assignment)
+    elif (
+        assignment is not None
+        and next_decisions.waits
+        and not help_words
+        and owner in view.nodes.keys() - view.authority.up().keys()
+    ):
+        help_words = [*steps_to_bring_node_up(view, owner, decision_time.wall_s)]
     findings = (*(part for why in obstacles for part in parts.get(why, (why,))), *next_decisions.waits)
     return Explanation(
         group=group.name,
@@ -190,10 +200,7 @@ def _obstacles(
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
     if not sentences and not wants_online(intent):
         return ["it was stopped, or has never been started"], [f"quorate group start {shlex.quote(name)}"]
-    for spec in members.values():
-        for node, problem in failing_replicas(view, spec):
-            sentences.append(f"the replica of resource {spec.name} on {node_name(view, node)} has a problem: {problem}")
-            remedies.append("correct the problem of the replica; its node checks again every second")
+    _explain_replicas(view, group, assignment, sentences, remedies, of_owner=True)
     if view.authority.coordinator is None:
         sentences.append("the cluster has no coordinator, so it cannot start or move groups")
         remedies.append(steps_to_get_coordinator(view, placement_state.wall_s))
@@ -268,6 +275,24 @@ def _obstacles(
     return sentences, remedies
 
 
+def _explain_replicas(
+    view: ClusterView,
+    group: GroupSpec,
+    assignment: Assignment | None,
+    sentences: list[str],
+    remedies: list[str],
+    *,
+    of_owner: bool,
+) -> None:
+    """Explain the problem of the owner's replica, or the problems of all other replicas."""
+    for spec in view.resources_of.get(group.id, {}).values():
+        for node, problem in failing_replicas(view, spec):
+            if of_owner == (assignment is not None and node == assignment.owner):
+                name = node_name(view, node)
+                sentences.append(f"the replica of resource {spec.name} on {name} has a problem: {problem}")
+                remedies.append("correct the problem of the replica; its node checks again every second")
+
+
 def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
     """Return what would help if the owner lacks something that the group needs."""
     why = objection(placement_state, group, owner)
@@ -327,6 +352,8 @@ def _explain_resource(
     own = shlex.quote(view.resource_name(resource))
     if not should_be_online(resource, view.intent(group.id)):
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
+    if (state is None or state.state == "offline") and creates_first_data(view, resource):
+        return (f"resource {resource.name} is new, and {CREATING}",), ("wait: it then starts by itself",)
     told, it = [_resource_words(view, resource.name, resource.id, group.id, state)], resource.name
     if state is None:
         return tuple(told), ()
@@ -345,7 +372,9 @@ def _explain_resource(
     elif state.exhausted and on_probation(view, resource):
         told.append(f"{it} is on probation: it has never worked with these settings, so it causes no failover")
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
-        steps = (f"check the settings of resource {resource.name}, then run: {start}{elsewhere}",)
+        steps = (
+            f"fix the error on the node or in the settings of resource {resource.name}, then run: {start}{elsewhere}",
+        )
     elif state.restart_at_s:
         told.append(f"{it} waits for {planned_restart(resource, state, wall_s)}")
         steps = (f"wait for the restart, or start resource {resource.name} now: {start}",)

@@ -138,6 +138,8 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
     )
     sentences.append(f"{name} {_state_words(view, node, decision_time)}")
     if member is not None and member.record.state != "up":
+        if node in view.authority.joins:
+            sentences.append(f"before that, {departure_words(member.record, decision_time.when)}")
         sentences += [proof_sentence(member.record.proof)] if member.record.proof not in {"", "released"} else []
         attestation = member.record.attestation or attestation_of(member.record)
         if attestation is not None:
@@ -179,6 +181,11 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
 def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
     """Return the words that follow the name of the node in the first sentence about it."""
     intent, member = view.node_intent(node), view.authority.members.get(node)
+    if node in view.authority.joins.keys() - view.authority.up().keys():
+        is_kept_out = quarantine(view, node, decision_time.wall_s) is not None and not is_needed(view, node)
+        return (
+            "has started, but is not admitted" if is_kept_out else "is joining: it has started, but is not admitted yet"
+        )
     if member is None:
         return "has never been up"
     if member.record.state != "up":

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_answers import present_facts, replica_answers, replicated_resource
-from quorate.core.placement.replicas import has_replica
+from quorate.core.placement.replicas import has_replica, replica_obstacle
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import AGENT_TYPES, ReplicaRole, ReplicationRecord, Setting
@@ -44,6 +44,16 @@ def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
     """Return each node whose replica of a resource has a lasting problem, with this problem."""
     facts = sorted(present_facts(view, spec.id).items())
     return tuple((node, fact.problem) for node, fact in facts if fact.problem and has_replica(view, spec, node))
+
+
+def copying_nodes(view: ClusterView, group: str) -> list[int]:
+    """Return the nodes that could take over a running group as soon as their replicas have caught up."""
+    spec, known = replicated_resource(view, group), view.assignments.get(group)
+    if spec is None or known is None or known.record.phase != "run":
+        return []
+    failing = dict(failing_replicas(view, spec))
+    obstacles = (replica_obstacle(view, group, node) for node in sorted(view.authority.up().keys() - failing.keys()))
+    return [why.node for why in obstacles if why is not None and why.code in {"replica_incomplete", "replica_behind"}]
 
 
 def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: ReplicationRecord, node: int) -> ReplicaRole:

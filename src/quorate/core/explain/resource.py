@@ -129,6 +129,9 @@ def _why(
         sentences.append(f"the resource is locked, so its group cannot move or stop now: {state.flags.locked}")
     if state is not None and state.flags.found:
         sentences.append(f"the resource was already running before its start: {state.flags.found}")
+    if state is not None and state.flags.waiting_properties:
+        sentences.append(f"it still runs with the old value of: {', '.join(state.flags.waiting_properties)}")
+        remedies.append(f"try the new values: quorate resource restart {shlex.quote(view.resource_name(resource))}")
     if state is not None and state.flags.embedded:
         sentences.append(f"something inside the resource failed: {state.flags.embedded}")
     if not wanted:

@@ -5,6 +5,8 @@ The data with which it begins are copied to all other nodes. So every possible o
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
@@ -15,6 +17,9 @@ from quorate.core.placement.replicas import possible_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import node_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
+
+CREATING: Final = "its data are being prepared"
+"""What people read about a resource while `creates_first_data` is true."""
 
 
 def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
@@ -35,6 +40,20 @@ def waits_for_first_data(view: ClusterView, now: Assignment) -> Reason | None:
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
         return None
     return first_data_obstacle(view, spec, now.owner)
+
+
+def creates_first_data(view: ClusterView, spec: ResourceSpec) -> bool:
+    """Return True if the owner creates the data of a new replicated resource, or will do so without any help."""
+    known = view.assignments.get(spec.group)
+    if not spec.is_replicated or spec.id in view.replication or known is None or known.record.phase != "run":
+        return False
+    now, facts = known.record, present_facts(view, spec.id)
+    if not should_be_online(spec, view.intent(spec.group)) or not view.owner_is_up(now):
+        return False
+    if missing_type(view, now.owner, (spec.type,)) is not None or any(fact.problem for fact in facts.values()):
+        return False
+    why = first_data_obstacle(view, spec, now.owner)
+    return why is None or (why.code == "data_unknown" and view.authority.up().keys() >= {*possible_nodes(view, spec)})
 
 
 def go_to_first_data(

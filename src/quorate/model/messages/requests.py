@@ -289,6 +289,11 @@ PROBLEMS: Final[Messages] = {
         cause="The console needs an answer to this question.",
         remedy="fill it in",
     ),
+    "field_form": Message(
+        "{text} is not a value for this field",
+        cause="The field needs a whole number, or a time.",
+        remedy="write a value such as {example}",
+    ),
     "secret_in_field": Message(
         "{property} looks like a secret, and everybody can read the parameters",
         cause="A dialog of the console has got a secret in a field whose value is not encrypted.",

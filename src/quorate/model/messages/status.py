@@ -132,6 +132,17 @@ PROBLEMS: Final[Messages] = {
         cause="The resource works at present, but has failed repeatedly within `restart_period_ms`.",
         remedy="see what happens if it fails again: quorate explain resource {resource!q}",
     ),
+    "change_not_in_effect": Message(
+        "resource {resource} still runs with the old value of: {properties}",
+        cause="The resource uses the new values after its next start. If one is wrong, that start fails, also in a "
+        "failover.",
+        remedy="try the new values at a good time: quorate resource restart {resource!q} --wait",
+    ),
+    "replicas_not_ready": Message(
+        "no other node can take over group {group} yet, because its data are still being copied to {nodes}",
+        cause="A node can take over a replicated database only when its replica has caught up with the primary.",
+        remedy="wait, and see how far the replicas are: quorate explain group {group!q}",
+    ),
     "replica_fails": Message(
         "the replica of resource {resource} on {node!n} has a problem: {why}",
         cause="The node cannot create the data, copy them, follow the primary or say what it has. Or a setting of the "

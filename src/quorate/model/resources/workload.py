@@ -307,6 +307,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """The result of the additional health check; None without a check, and before its first try has ended."""
     waits_for_network: bool = False
     """True while an address of the resource is missing, and is expected back (decision 0217)."""
+    waiting_properties: tuple[str, ...] = ()
+    """The changed properties that the resource, which is online, uses only after its next start."""
 
 
 NO_FLAGS: Final = ResourceFlags()

@@ -180,7 +180,15 @@ class Instance:
             maintained=resource.maintained,
             check=self._health_check.result,
             waits_for_network=self._waits_for_network and self.is_primary,
+            waiting_properties=self._waiting_names() if self.is_primary else (),
         )
+
+    def _waiting_names(self) -> tuple[str, ...]:
+        """Return the properties whose new values are not used yet. A secret that was only encrypted again is none."""
+        properties, secrets = self._waiting_properties or (self.properties, self.secrets)
+        old, new = ({name: one.set_by for name, one in found.items()} for found in (self.secrets, secrets))
+        changed = {name for name in old.keys() | new.keys() if old.get(name) != new.get(name)}
+        return tuple(sorted(changed.union(name for name in properties if properties[name] != self.properties[name])))
 
     def note_network_wait(self, waits: bool) -> None:
         """Report if an address waits for its interface, because health checks of the group can fail meanwhile."""
