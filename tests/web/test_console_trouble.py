@@ -19,7 +19,7 @@ from quorate.model.membership import MemberRecord
 from quorate.output.service_templates import TEMPLATES
 from quorate.schema.support import ResourceLog, ResourceLogRequest
 from quorate.web.pages.remedies import remedy_of
-from quorate.web.pages.settings import GENERAL, section_of
+from quorate.web.pages.settings import GENERAL, read_value, section_of, shown_value
 
 __all__ = ["browser"]
 PAGES = ("/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/nodes/node2", "/quorum")
@@ -196,13 +196,19 @@ async def test_user_is_added_changed_and_revoked(admin: Browser) -> None:
     assert "/users/bob" not in await read(admin, "/users")
 
 
+def test_entry_of_a_list_keeps_its_comma_when_another_entry_is_added() -> None:
+    shown = shown_value(["search_path=app,public"])
+    assert read_value("strings", f"{shown}, work_mem=8MB") == ["search_path=app,public", "work_mem=8MB"]
+
+
 async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Browser) -> None:
     agents = admin.world.agents
     given = {"name": "pdu", "agent": "fence_twin", "plug:node2": "7", "parameters": "ip=a x=1", "password": "hush-hush"}
     wrong = await look(admin, "/fencing/add", {**given, "parameters": "passwd=1"})
     assert "looks like a secret" in wrong.text
-    shown = await confirm(admin, "/fencing/add", given)
-    assert "create pdu --agent fence_twin --node node2=7 --set ip=a --set x=1 --secret-file password=FILE" in shown
+    assert "such as 5 s" in (await look(admin, "/fencing/add", {**given, "delay_ms": "soon"})).text
+    shown = await confirm(admin, "/fencing/add", {**given, "level": "2"})
+    assert "pdu --agent fence_twin --node node2=7 --level 2 --set ip=a --set x=1 --secret-file password=FILE" in shown
 
     async def try_it() -> str:
         await admin.http.post("/fencing/test", data={**await admin.form("/fencing/add"), "device": "pdu"}, headers=OWN)
@@ -210,7 +216,9 @@ async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Brow
 
     assert re.search(r"this has failed: node1 cannot use pdu: node2: .*no plug 7", await try_it())
     agents.plugs = {"2": True}
-    await confirm(admin, "/fencing/pdu/change", {"plug:node2": "2", "parameters": "ip=b"})
+    shown = await confirm(admin, "/fencing/pdu/change", {"plug:node2": "2", "parameters": "ip=b", "timeout_s": "1 min"})
+    (device,) = (known.record for known in admin.world.view.fence_devices.values())
+    assert ("--call-timeout 1min" in shown, device.level, device.timeout_s) == (True, 2, 60)
     assert "Test fence device pdu : done" in await try_it()
     assert (agents.calls[-1]["ip"], agents.calls[-1]["password"], "x" in agents.calls[-1]) == ("b", "hush-hush", False)
     await admin.world.assign("web", 2, 2)

@@ -14,10 +14,10 @@ from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.problems import Refused, error
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
+from quorate.output.property_value import entries_of
 
 Find = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
-_SEPARATOR = re.compile(r"(?<!\\),")
 """Matches a comma between two entries of a list. A comma after a backslash belongs to the entry."""
 
 
@@ -67,7 +67,7 @@ def _value(definition: PropertyDefinition | None, text: str) -> PropertyValue:
         case PropertyKind.STRING:
             return text
         case PropertyKind.STRINGS:
-            return [entry.replace("\\,", ",") for entry in _SEPARATOR.split(text)]
+            return [*entries_of(text)]
         case PropertyKind.INTEGER:
             return int(text) if re.fullmatch(r"-?\d+", text) else text
         case PropertyKind.NUMBER:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -19,3 +20,8 @@ def value_text(value: PropertyValue) -> str:
             return ",".join(str(entry).replace(",", "\\,") for entry in value)  # as commands read a list
         case _:
             return str(value)
+
+
+def entries_of(text: str) -> list[str]:
+    """Return the entries of a list that somebody has typed, or that `value_text` has shown."""
+    return [entry.replace("\\,", ",") for entry in re.split(r"(?<!\\),", text)]

@@ -27,6 +27,7 @@ from quorate.output.service_templates import (
 from quorate.schema.can_run import CanRunAnswer
 from quorate.schema.changes import SeveralChanges
 from quorate.schema.previews import Preview
+from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
 from quorate.web.dialogs import Dialogs, Show
 from quorate.web.pages.dialog import Dialog, Field
@@ -39,6 +40,8 @@ STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
 
 OWNERS: Final = frozenset({"possible_owners", "preferred_owners"})
 """The settings that follow from the choice of nodes."""
+TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
+"""For each template that asks for a type: how the names of these types begin."""
 
 
 class Wizards:
@@ -91,6 +94,7 @@ class Wizards:
             node_prefix=NODE,
             at_field=at_field,
             findings=findings,
+            installed=await self._installed(session, template.key) if step == 2 else (),
             problems=(
                 *(one for where, one in at_field.items() if where not in names),
                 *(() if has_node else (error("no_node_chosen"),)),
@@ -136,6 +140,14 @@ class Wizards:
                 problems = refused.problems
         command = "sudo quorate node join -"
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
+
+    async def _installed(self, session: str, template: str) -> tuple[str, ...]:
+        """Return the units or agents of this node, if the template asks for one."""
+        if template not in TYPE_PREFIXES:
+            return ()
+        prefix = TYPE_PREFIXES[template]
+        found = await self._service.read(session, "/v1/resource-types", TypeList, text=prefix)
+        return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
     async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:
         """Ask the nodes if they have what the resources need.

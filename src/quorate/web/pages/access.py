@@ -7,13 +7,15 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 from urllib.parse import quote
 
-from quorate.model.base import replace
+from quorate.model.amounts import amount_text, read_amount
+from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.secret_rule import is_secret_name
 from quorate.schema.fencing import FenceChange, FenceDeviceView, NewFenceDevice
 from quorate.schema.users import PasswordRequest
 from quorate.web.pages.alerts import STORED
 from quorate.web.pages.dialog import Dialog, Field, Form
+from quorate.web.pages.settings import read_value
 
 _ROLES: Final = (
     ("viewer", "viewer: only looks"),
@@ -24,6 +26,29 @@ _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5",
 _ACTIONS: Final = (("off", "switch it off"), ("reboot", "restart it"))
 PLUG: Final = "plug:"
 """The beginning of the name of the field that says what a device calls a node."""
+
+
+class _Number(LocalValue):
+    """A number or time of a fence device."""
+
+    name: str
+    option: str
+    unit: str
+    words: str
+    hint: str
+
+    def text(self, device: NewFenceDevice | FenceDeviceView) -> str:
+        """Return the value that a device has, as people type it."""
+        return amount_text(getattr(device, self.name), self.unit)
+
+
+_NUMBERS: Final = (
+    _Number("level", "--level", "", "Level", "1 to 9; a higher level is used only if the level before it fails"),
+    _Number("delay_ms", "--delay", "ms", "Delay", "a node that returns in this time is not switched off"),
+    _Number("retries", "--retries", "", "Retries", "how often a failed call of the agent is repeated"),
+    _Number("timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"),
+)
+_USUAL: Final = NewFenceDevice(name="", agent="", plugs={})
 
 
 def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
@@ -60,6 +85,8 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
     parameters, problems = _parameters(text)
     needed = {"name": name, "agent": agent, PLUG + next(iter(typed)): any(typed.values())}
     problems += tuple(error("answer_missing", where=field) for field, value in needed.items() if not value)
+    texts, numbers, wrong = _numbers(present, form)
+    problems += wrong
     secrets = {"password": form["password"]} if form.get("password") else {}
     wanted = NewFenceDevice(
         name=name,
@@ -69,6 +96,7 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
         secrets=secrets,
         action="reboot" if action == "reboot" else "off",
     )
+    wanted = replace(wanted, **numbers)
     stored = STORED if present and "password" in present.secrets else "is stored encrypted"
     made = Dialog(
         title="Add a fence device",
@@ -77,7 +105,9 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
         path="/v1/fence",
         here=here,
         back="/fencing",
-        command=_command("create", wanted, "--agent", agent or "AGENT", *_options("--node", wanted.plugs)),
+        command=_command(
+            "create", wanted, "--agent", agent or "AGENT", *_options("--node", wanted.plugs), *_changed(wanted, _USUAL)
+        ),
         section="settings",
         body=wanted,
         fields=(
@@ -89,6 +119,16 @@ def device_dialog(here: str, nodes: Iterable[str], present: FenceDeviceView | No
             *(
                 Field(PLUG + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes")
                 for node, plug in typed.items()
+            ),
+            *(
+                Field(
+                    one.name,
+                    one.words,
+                    texts[one.name],
+                    hint=f"{one.hint}; default: {one.text(_USUAL)}",
+                    section="Order and times",
+                )
+                for one in _NUMBERS
             ),
         ),
         note="Test the device afterwards.",
@@ -112,6 +152,7 @@ def _as_change(made: Dialog, present: FenceDeviceView, wanted: NewFenceDevice) -
             *(("--agent", wanted.agent) if wanted.agent != present.agent else ()),
             *(_options("--node", wanted.plugs) if wanted.plugs != present.plugs else ()),
             *(("--action", wanted.action) if wanted.action != present.action else ()),
+            *_changed(wanted, present),
             *_options("--set", dict.fromkeys(removed, "")),
         ),
         body=FenceChange(
@@ -120,8 +161,33 @@ def _as_change(made: Dialog, present: FenceDeviceView, wanted: NewFenceDevice) -
             agent=wanted.agent,
             plugs=wanted.plugs,
             action=wanted.action,
+            level=wanted.level,
+            delay_ms=wanted.delay_ms,
+            retries=wanted.retries,
+            timeout_s=wanted.timeout_s,
         ),
     )
+
+
+def _numbers(present: FenceDeviceView | None, form: Form) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
+    """Return the text and the value of each number of a device, and what is wrong. An empty field means the default."""
+    texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
+    for one in _NUMBERS:
+        shown = one.text(present) if present and one.text(present) != one.text(_USUAL) else ""
+        text = texts[one.name] = form.get(one.name, shown).strip()
+        value = read_amount(text, one.unit, bare="s") if one.unit else read_value("integer", text)
+        if isinstance(value, int):
+            numbers[one.name] = value
+        elif text:
+            example = amount_text(getattr(_USUAL, one.name) or 5000, one.unit)
+            problems.append(error("field_form", where=one.name, text=quoted(text), example=example))
+    return texts, numbers, tuple(problems)
+
+
+def _changed(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
+    """Return the options of the command for the numbers that differ."""
+    differing = (one for one in _NUMBERS if one.text(wanted) != one.text(before))
+    return [word for one in differing for word in (one.option, one.text(wanted).replace(" ", ""))]
 
 
 def _parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:

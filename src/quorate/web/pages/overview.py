@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import Final
 
@@ -27,6 +27,7 @@ from quorate.output.signs import sign_of_group, sign_of_node
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
+from quorate.web.pages.trouble import is_about_resources
 
 MOST_NODES: Final = 16
 MOST_GROUPS: Final = 200
@@ -121,7 +122,7 @@ def overview(
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
     risky = stranded(summary.forecast).keys()
-    explained = {f"group.{group.name}" for group in in_trouble(summary)}
+    explained = in_trouble(summary)
     return Overview(
         (_served_question(summary, offline), _risk_question(summary), _change_question(summary, last)),
         is_large,
@@ -132,8 +133,12 @@ def overview(
     )
 
 
-def _is_shown_elsewhere(problem: Problem, explained: AbstractSet[str]) -> bool:
-    return problem.code in SHOWN_ELSEWHERE or (problem.where in explained and problem.severity is Severity.ERROR)
+def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> bool:
+    return problem.code in SHOWN_ELSEWHERE or any(
+        (problem.where == f"group.{group.name}" and problem.severity is Severity.ERROR)
+        or (problem.code == "resource_on_probation" and is_about_resources(problem, group))
+        for group in explained
+    )
 
 
 def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> Question:
@@ -187,7 +192,9 @@ def _risk_question(summary: ClusterSummary) -> Question:
 def _change_question(summary: ClusterSummary, last: IncidentView | None) -> Question:
     question, found = "What changed last?", newest(summary.incidents, summary.clock)
     if found is None or last is None:
-        return Question(question, Answer("on", "No failures are recorded."), "The last changes are listed below.")
+        is_well = not unserved(summary.status) and all(node.state != "down" for node in summary.status.nodes)
+        answer = Answer("on", "No failures are recorded.") if is_well else Answer("off", "No failover is recorded.")
+        return Question(question, answer, "The last changes are listed below.")
     more = f"{capitalized(outcome(last))}."
     if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
         more += f" {listed(down)} {'is' if len(down) == 1 else 'are'} still down."

@@ -150,6 +150,8 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
                 remedies.append(Remedy(f"End the maintenance of {node}.", (act("nodes", node, "end-maintenance"),)))
             case "lacks_capacity":
                 remedies.append(Remedy(f"Make room on {node}: {reason.subject}, {reason.detail}.", page))
+            case "replica_incomplete" | "replica_behind":
+                remedies.append(Remedy(f"Wait until the replica on {node} has caught up."))
             case "not_possible_owner":
                 limited.append(reason.subject)
             case "anti_affinity":

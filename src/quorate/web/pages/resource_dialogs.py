@@ -143,7 +143,9 @@ def _fields(chosen: TypeView | None, form: Form, present: Mapping[str, PropertyV
         choices = one.choices or (("yes", "no") if one.kind == "boolean" else ())
         default = "needed" if one.required else f"default: {shown_value(one.default, one.unit) or 'none'}"
         values = (("", "default"), *((value, value) for value in choices)) if choices else ()
-        text, hint = _text(one, form, present), f"{one.words}; {default}"
-        is_long, section = one.name.startswith("command"), NEEDED if one.required else FURTHER
+        commas = "; commas separate the entries" if one.kind == "strings" else ""
+        text, hint = _text(one, form, present), f"{one.words}{commas}; {default}"
+        is_long = one.name.startswith("command") or one.kind == "strings"
+        section = NEEDED if one.required or present.get(one.name, one.default) != one.default else FURTHER
         made.append(Field(SETTING + one.name, label(one.name), text, values, hint, is_long=is_long, section=section))
     return tuple(made)

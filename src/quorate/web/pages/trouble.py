@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import datetime as dt
 from collections.abc import Collection, Iterable
+from typing import Final
 
 from quorate.model.base import LocalValue
+from quorate.model.problems import Problem
 from quorate.model.shown_text import capitalized, listed
 from quorate.output.cluster_summary import ClusterSummary, fatal_losses, is_served, is_under_way, stranded
 from quorate.output.signs import sign_of_node, sign_of_resource
@@ -14,6 +16,9 @@ from quorate.schema.explanations import GroupExplanation, NodeExplanation, Resou
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 from quorate.schema.support import ResourceLog
 from quorate.web.pages.remedies import Button, Remedy, act, change, page_of, placement_remedies, remedy_of, see
+
+SHOWN_WARNINGS: Final = frozenset({"change_not_in_effect", "health_check_never_passed", "replica_fails"})
+"""The warnings about a resource that the page of its group shows, although the group runs."""
 
 
 class ShownLog(LocalValue):
@@ -56,6 +61,11 @@ def culprit(resources: Iterable[ResourceView]) -> ResourceView | None:
     return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
 
 
+def is_about_resources(problem: Problem, group: GroupView) -> bool:
+    """Return True if a problem of the status is about a resource of this group."""
+    return any(problem.where in {f"resource.{one.name}", f"resource.{one.full_name}"} for one in group.resources)
+
+
 def group_trouble(
     summary: ClusterSummary, group: GroupView, found: GroupExplanation, log: ShownLog | None
 ) -> Trouble | None:
@@ -74,6 +84,11 @@ def group_trouble(
         return Trouble("risk" if is_served(group) else "fail", found.headline, causes, remedies, log)
     if summary.is_old or group.desired_state == "offline":
         return None
+    if warnings := [
+        one for one in summary.status.problems if one.code in SHOWN_WARNINGS and is_about_resources(one, group)
+    ]:
+        told = _sentences((one.what for one in warnings), ())
+        return Trouble("risk", told[0], told[1:], tuple(dict.fromkeys(remedy_of(one.remedy) for one in warnings)))
     if nodes := stranded(summary.forecast).get(group.name):
         headline = f"If {listed(nodes, 'or')} is lost, no other node can take {group.name}."
         return Trouble("risk", headline, (), placement_remedies(found, since) or remedies)
