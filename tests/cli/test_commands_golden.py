@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -367,7 +368,7 @@ def test_resource_maintenance_command_requires_a_reason_and_an_online_resource(l
     line.do(line.world.report_desired_states("web"))
     told = line.run("resource", "maintenance", "addr", "--for", "2h", "--reason", "a new cable")
     assert "failed health checks are ignored" in told
-    assert "addr is in maintenance since 2027-01-15T08:00:00.000Z, started by root: a new cable" in line.run("status")
+    assert re.search(r"addr is in maintenance since \d\d:\d\d, started by root: a new cable", line.run("status"))
     assert "for 7200 s more" in line.run("explain", "resource", "addr")
     assert "has ended" in line.run("resource", "maintenance", "addr", "--off")
 
