@@ -27,6 +27,7 @@ from quorate.model.resources.properties import check_value
 from quorate.resources.postgresql.manifest import MANIFEST
 from quorate.resources.postgresql.members import without_backlog
 from quorate.resources.postgresql.resource import Postgresql
+from quorate.resources.postgresql.session import QueryRefused
 from quorate.resources.redis import manifest as redis
 from quorate.sdk.replicated_type import Promotion, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -88,6 +89,17 @@ async def test_failover_works_whatever_the_defaults_of_sessions_are(replicas: Re
     await replicas.promote(1, 3, 2)
     assert await first.is_alive()
     assert await ask(1, "TABLE before", "template1") == "arrived\n"
+
+
+async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas) -> None:
+    """The proof that commits wait runs with a time limit of 5 ms, which once let a promotion fail."""
+    await replicas.start(2)
+    session = await replicas[1]._server.session()
+    await session.ask("CREATE TEMPORARY SEQUENCE attempt")
+    twice = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(9) WHERE nextval('attempt') < 3"
+    assert await session.ask_until_done(twice) == []
+    with pytest.raises(QueryRefused, match="division by zero"):
+        await session.ask_until_done("SELECT 1 / 0")
 
 
 async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: Replicas) -> None:

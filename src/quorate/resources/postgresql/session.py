@@ -92,6 +92,19 @@ class Session:
             raise QueryRefused(problem)
         return rows
 
+    async def ask_until_done(self, statement: str) -> list[Row]:
+        """Execute a statement, and again each time that the server cancels it. Raise QueryFailed.
+
+        On a busy machine, a short `statement_timeout` can end any statement. PostgreSQL then sometimes names a "user
+        request" as the cause, so the cause is not looked at.
+        """
+        while True:
+            try:
+                return await self.ask(statement)
+            except QueryRefused as problem:
+                if "canceling statement" not in str(problem):
+                    raise
+
     def close(self) -> None:
         """End the connection. This does not wait for the server."""
         self._connection.finish()

@@ -35,7 +35,6 @@ from quorate.resources.postgresql.statements import (
     LOG_END,
     OVERRIDES,
     RELOAD,
-    TIMED_OUT,
     WAIT_FOR_OTHERS,
     end_untrusted_replicas,
 )
@@ -165,15 +164,11 @@ class LoadedSetting:
         session = await self._server.session()
         try:
             async with asyncio.timeout(LIMIT_S):
-                await session.ask(WAIT_FOR_OTHERS)
+                await session.ask_until_done(WAIT_FOR_OTHERS)
                 session.warnings.clear()
                 while not any(HELD_BACK in warning for warning in session.warnings):
-                    try:
-                        await session.ask(COMMIT)
-                    except QueryFailed as problem:
-                        if TIMED_OUT not in str(problem):
-                            raise
-                await session.ask("RESET ALL")
+                    await session.ask_until_done(COMMIT)
+                await session.ask_until_done("RESET ALL")
         except TimeoutError:
             raise ResourceFailed("PostgreSQL acknowledges changes, although no other node has them") from None
         except BaseException:

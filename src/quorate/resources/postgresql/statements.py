@@ -9,8 +9,6 @@ from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 
 HELD_BACK: Final = "canceling wait for synchronous replication"
 """A part of the warning that proves that a commit has waited for other nodes."""
-TIMED_OUT: Final = "statement timeout"
-"""A part of the error if the time limit ended something else than the waiting."""
 
 
 RELOAD: Final = "SELECT pg_reload_conf()"
