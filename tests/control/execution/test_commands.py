@@ -398,10 +398,18 @@ async def test_change_that_the_database_executes_late_does_not_undo_a_newer_one(
     assert not world.view.intent(world.group_id("web")).persistent_state
 
 
+async def test_command_waits_for_a_database_that_is_away_for_a_moment(world: NodeInMemory) -> None:
+    """After an eviction, the two remaining members restart for new keys. The next command was refused then."""
+    world.store.inject(Fault.UNAVAILABLE, Fault.UNAVAILABLE)
+    await make_group(world)
+    assert world.group_id("web")
+
+
 async def test_command_reports_an_unreachable_database_and_an_unknown_outcome(
     world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(executor, "SETTLE_LIMIT_S", 0.2)
+    monkeypatch.setattr(executor, "ABSENCE_LIMIT_S", 0)
     world.store.inject(Fault.UNAVAILABLE)
     with pytest.raises(TemporarilyRefused) as caught:
         await make_group(world)

@@ -40,6 +40,12 @@ CATCH_UP_LIMIT_S: Final = 5.0
 SETTLE_LIMIT_S: Final = 5.0
 """The longest time for which `execute` tries to find out if a change was made."""
 
+ABSENCE_LIMIT_S: Final = 2.0
+"""How long a change waits for a database that does not answer, before it is refused.
+
+A healthy cluster has such moments: an election, or the restart of one of two voters for new keys.
+"""
+
 
 class StartedChange(LocalValue, Generic[A]):
     """A change that was written to the database. Replicas older than `revision` do not show this change."""
@@ -204,7 +210,8 @@ def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRef
 
 async def _commit(context: Context, change: Change[A]) -> Committed:
     """Send the transaction to the database until its outcome is known."""
-    unknown = False
+    now = asyncio.get_running_loop().time
+    unknown, refuses_at_s = False, now() + ABSENCE_LIMIT_S
     try:
         async with asyncio.timeout(SETTLE_LIMIT_S):
             while True:
@@ -213,7 +220,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
                 except OutcomeUnknown:
                     unknown = True  # the transaction is executed at most once, so it is safe to send it again
                 except StoreUnavailable as problem:
-                    if not unknown:
+                    if not unknown and now() >= refuses_at_s:
                         raise TemporarilyRefused(_unavailable()) from problem
                     await asyncio.sleep(0.05)  # nothing reports when the database can be reached again
     except TimeoutError as problem:
