@@ -30,7 +30,7 @@ def messages() -> Iterator[tuple[str, str]]:
             if isinstance(node, ast.JoinedStr):
                 yield str(path), "".join(str(p.value) if isinstance(p, ast.Constant) else "X" for p in node.values)
             elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in documented | inside:
-                yield str(path), node.value
+                yield str(path), re.sub(r"\{\w+:([^}]*)\}", r"\1", node.value)  # a place with a default
 
 
 def fault(words: list[str]) -> str:

@@ -28,7 +28,8 @@ def play(lab: Lab, package: Path, hosts: str, options: str = "", status: int = 0
     """Run the playbook of the page on n1. Return the number of changes, and all output."""
     variables = {"quorate_package": str(package), "quorate_networks": {"a": "10.77.1.0/24", "b": "10.77.2.0/24"}}
     environment = f"ANSIBLE_ROLES_PATH={ROOT}/packaging/ansible/roles ANSIBLE_PIPELINING=1 LC_ALL=C.UTF-8"
-    words = f"-i {hosts}, -e ansible_become=false -e ansible_python_interpreter=/usr/bin/python3 -e '{json.dumps(variables)}' {options}"
+    login = "-e ansible_become=false -e ansible_python_interpreter=/usr/bin/python3"
+    words = f"-i {hosts}, {login} -e '{json.dumps(variables)}' {options}"
     output = execute(lab, 1, f"cd /root; {environment} ansible-playbook {words} site.yml </dev/null", status)
     print(output)
     return sum(map(int, re.findall(r"changed=(\d+)", output))), output

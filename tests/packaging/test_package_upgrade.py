@@ -99,7 +99,8 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     assert "the next release does not start: broken" in refused
     assert set(processes(lab).values()) == {FORMER}
     execute(lab, 1, f"cd /usr/lib/quorate; ln -sfn {NEWER} current; rm -r 0.3; systemctl reload quorate")
-    until("only the host of the group is old", lambda: sorted(processes(lab).values()).count(FORMER) == 1, LIMIT_S)
+    old = "only the host of the group is old, and the database member, whose etcd has not changed"
+    until(old, lambda: sorted(processes(lab).values()).count(FORMER) == 2, LIMIT_S)
     assert execute(lab, 1, SLEEPER) == program, "the program runs on"
     assert "to use" not in status(lab)
     upgrade = "quorate cluster upgrade --timeout 0 --command 'echo {node} {address}' 2>&1"

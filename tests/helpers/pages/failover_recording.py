@@ -58,7 +58,10 @@ def main() -> None:
         run("add web --unit nginx --address 10.77.9.100/24 --preferred node2")
         show("# node2 loses power\n\n")
         began_s = lab.power_off(2)
-        until("web has moved", lambda: bool(re.search("online +node[13]", quorate(lab, 1, "group", "list").stdout)))
+        until(
+            "web has moved",
+            lambda: bool(re.search("online +online +node[13]", quorate(lab, 1, "group", "list").stdout)),
+        )
         at_s += boot_time_s() - began_s
         run("group list")
         until("the incident is recorded", lambda: quorate(lab, 1, "incident", "show").returncode == 0)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 import click
@@ -136,7 +136,7 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
         elif progress.type == "end" and progress.severity == "info":
             say_step(f"{progress.percent:3} %  {progress.phase}: done")
 
-    def own_addresses(networks: dict[str, str]) -> dict[str, str]:
+    def own_addresses(networks: Mapping[str, str]) -> dict[str, str]:
         """Replace each subnet by the address that this machine has in it."""
         in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(own_interfaces())}
         return {name: in_subnet.get(given, given) for name, given in networks.items()}
