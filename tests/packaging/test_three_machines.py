@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shutil
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -18,7 +21,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.systemd_machine import SYSTEM_ENVIRONMENT
 from quorate.model.versions import VERSION
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(1500)]
 
 LIMIT_S = 120.0
 
@@ -52,15 +55,30 @@ def owner(lab: Lab, number: int) -> int:
     return int(found.group(1))
 
 
+def is_served(lab: Lab) -> bool:
+    request = ("curl", "--silent", "--fail", "--max-time", "5", "--output", "/dev/null", f"http://{ADDRESS}/")
+    return backends.run(lab.backend, lab.machine("client"), request, limit_s=LIMIT_S, capture=True).returncode == 0
+
+
 def until_clients_are_served(lab: Lab) -> None:
-    request = f"curl --silent --max-time 1 --output /dev/null http://{ADDRESS}/ && echo served || true"
-    words = ("bash", "-c", request)
-    client = lab.machine("client")
-    until(
-        "the web server answers clients",
-        lambda: "served" in backends.run(lab.backend, client, words, limit_s=LIMIT_S, capture=True).stdout,
-        LIMIT_S,
-    )
+    until("the web server answers clients", lambda: is_served(lab), LIMIT_S)
+
+
+@contextlib.contextmanager
+def always_served(lab: Lab) -> Iterator[None]:
+    """Fail if one of the requests of a client, five in each second, gets no answer during this block."""
+    ended = threading.Event()
+
+    def ask() -> list[bool]:
+        return [is_served(lab) for _ in iter(lambda: ended.wait(0.2), True)]
+
+    with ThreadPoolExecutor(1) as thread:
+        answers = thread.submit(ask)
+        try:
+            yield
+        finally:
+            ended.set()
+        assert set(answers.result()) == {True}
 
 
 @pytest.fixture(scope="module")
@@ -68,23 +86,62 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_package(tmp_path_factory.mktemp("package"), VERSION)
 
 
-@pytest.fixture(scope="module", params=["bookworm", "trixie"])
-def lab(request: pytest.FixtureRequest, package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """Three nodes with nginx, set up with the commands of the README."""
-    system = tmp_path_factory.mktemp("system") / "root"
-    output_of("mmdebstrap", "--variant=minbase", f"--include={SYSTEM}", request.param, system)
+def make_system(folder: Path, release: str) -> Path:
+    output_of("mmdebstrap", "--variant=minbase", f"--include={SYSTEM}", release, folder / "root")
+    return folder / "root"
+
+
+@contextlib.contextmanager
+def three_machines(name: str, system: Path, package: Path) -> Iterator[Lab]:
+    """Set up three nodes with nginx, with the commands of the README. Delete `system` at the end."""
     shutil.copy(package, system / "root")
     install, four = commands("README.md", "Install")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(SYSTEM_ENVIRONMENT, str(system))
-        with with_systemd("three", 3) as made:
+        with with_systemd(name, 3) as made:
             allow_logins(made, 1)
             for number in (1, 2, 3):
                 follow(made, number, install)
             print(follow(made, 1, four, typed="yes"))
+            until_clients_are_served(made)
+            drills = "quorate drill list --json || echo '\"running\"'"
+            until("the drill is over", lambda: '"running"' not in execute(made, 3, drills), LIMIT_S)
             until("three nodes vote", lambda: "3 of 3 voters up" in status(made, 2), LIMIT_S)
             yield made
     shutil.rmtree(system)
+
+
+@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+def lab(request: pytest.FixtureRequest, package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    with three_machines("three", make_system(tmp_path_factory.mktemp("system"), request.param), package) as made:
+        yield made
+
+
+def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_answers(package: Path, tmp_path: Path) -> None:
+    system = make_system(tmp_path, "bookworm")
+    sources = system / "etc/apt/sources.list"
+    sources.write_text(sources.read_text().replace("bookworm", "trixie"))
+    apt = ("apt-get", "-qy", "-o", f"Dir={system}", "-o", "APT::Sandbox::User=root", "--no-install-recommends")
+    output_of(*apt, "--error-on=any", "update")
+    output_of(*apt, "--download-only", "full-upgrade")  # the machines reach no mirror
+    upgrade = "DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download --no-install-recommends full-upgrade"
+    with three_machines("dist", system, package) as lab:
+        incidents = execute(lab, 1, "quorate incident list")
+        for number in (3, 2, 1):
+            other = number % 3 + 1
+            execute(lab, other, f"quorate node drain n{number} --wait")
+            with always_served(lab):
+                execute(lab, number, f"{upgrade} -o DPkg::Options::=--force-unsafe-io")
+                assert "3 of 3 voters up" in status(lab, number), "the node has run through the upgrade"
+                assert execute(lab, number, "pgrep nginx || true") == "", "the upgrade has not started the service"
+                execute(lab, number, "systemctl poweroff")
+                until("the machine is off", lambda one=number: not lab.backend.is_on(lab.machine(one)), LIMIT_S)
+                lab.power_on(number)
+                until("the node is back", lambda one=number: "3 of 3 voters up" in status(lab, one), LIMIT_S)
+            assert execute(lab, number, "cat /etc/debian_version").startswith("13.")
+            execute(lab, other, f"quorate node resume n{number} && quorate group move web --to n{number} --wait")
+            until_clients_are_served(lab)
+        assert execute(lab, 1, "quorate incident list") == incidents
 
 
 def test_python_of_the_package_has_the_authorities_and_time_zones_of_the_machine(lab: Lab) -> None:
@@ -97,8 +154,6 @@ def test_python_of_the_package_has_the_authorities_and_time_zones_of_the_machine
 
 
 def test_service_moves_and_drains_as_the_tutorial_says(lab: Lab) -> None:
-    until_clients_are_served(lab)
-    until("the drill is over", lambda: '"running"' not in execute(lab, 3, "quorate drill list --json"), LIMIT_S)
     execute(lab, 3, "quorate node clear-quarantine n1")  # the README has had the same drill
     (moves,) = commands("docs/howto/three-machines.md", "6. ")
     follow(lab, 3, moves)
