@@ -18,7 +18,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The cluster has no majority of its voters. No group fails over, and nobody can change the cluster.
+          summary: The cluster has no majority of its voters. Its groups are suspended or stopped, and nobody can change it.
           next_step: See which nodes are missing with "quorate status" on a node, and start them.
 
       - alert: QuorateNoFurtherLoss

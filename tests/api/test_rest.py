@@ -357,7 +357,7 @@ async def test_node_stops_on_request_although_the_database_does_not_record_it(re
     if fault is None:
         await rest.world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a")))
     else:
-        rest.world.store.inject(fault)
+        rest.world.store.inject(*[fault] * 200)
     async with rest.local() as http:
         answer = await http.post("/v1/nodes/node1/stop")
     told = answer.json()

@@ -46,7 +46,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     lost voters have are lost.
 
     First make sure that the lost nodes are off. If a lost node still runs, there are two clusters, and groups may run
-    twice. After the command, start this node with `quorate node run`. A lost node that returns discards its own data
+    twice. After the command, start this node: `systemctl start quorate`. A lost node that returns discards its own data
     and joins again.
 
     If a majority can still be started, do not use this command: the cluster starts when its nodes start.

@@ -78,9 +78,7 @@ GROUP: Final = PropertyClass(
         NAME,
         STATE,
         shown("owner", "OwnerNode", "node that owns the group"),
-        shown(
-            "persistent_state", "PersistentState", "desired state; to change it, use the commands online and offline"
-        ),
+        shown("persistent_state", "PersistentState", "desired state; to change it, use the commands start and stop"),
         shown("default_owner", "DefaultOwner", "node that owned the group last"),
         shown("failovers", "", "failovers because of failed resources that count for failover_threshold"),
         shown("status_information", "StatusInformation", "additional information about the state"),

@@ -104,7 +104,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "store_no_further_loss": Message(
         "the cluster does not survive the loss of another voter (voters up: {up} of {voters})",
-        cause="If another node with a vote is lost, the others cannot renew their leases, and all groups stop.",
+        cause="If another node with a vote is lost, the others cannot renew their leases. All groups are then "
+        "suspended, or stop.",
         remedy="{steps:start the voters that are down, or add a node or a witness host}",
     ),
     "store_without_majority": Message(
