@@ -138,6 +138,8 @@ def add_libraries(folder: Path, *, is_local: bool) -> list[Component]:
         shutil.rmtree(Path(target) / "bin")
         for record in Path(target).glob("*.dist-info/RECORD"):  # the hashes of the commands depend on this machine
             record.write_text(re.sub(r"^(\.\./)+bin/.*\n", "", record.read_text(), flags=re.MULTILINE))
+    for text in (Path(__file__).parent / "licences").iterdir():  # from the sources of libraries whose wheels lack it
+        shutil.copy(text, next(Path(target).glob(f"{text.name}-*.dist-info")) / "LICENSE")
     found = sorted(metadata.distributions(path=[target]), key=lambda one: one.name.lower())
     return [
         component(one.name, one.version, f"pkg:pypi/{one.name.lower()}@{one.version}", _licence(one)) for one in found

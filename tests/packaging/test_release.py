@@ -75,7 +75,8 @@ def test_two_releases_from_one_tag_are_equal(clone: Path, release: Path, tmp_pat
 def test_apt_takes_the_package_from_the_signed_repository(clone: Path, release: Path, tmp_path: Path) -> None:
     shell(f"cd {release}; sha256sum -c SHA256SUMS; gpgv --keyring $PWD/apt/quorate.gpg SHA256SUMS.asc SHA256SUMS")
     (tmp_path / "sources.list").write_text(f"deb [signed-by={release}/apt/quorate.gpg] copy:{release}/apt ./\n")
-    own = f"-o Dir::Etc={tmp_path} -o Dir::State::Lists={tmp_path} -o Dir::Cache={tmp_path} -o APT::Sandbox::User=root"
+    (lists := tmp_path / "lists").mkdir()  # apt deletes all other files there
+    own = f"-o Dir::Etc={tmp_path} -o Dir::State::Lists={lists} -o Dir::Cache={tmp_path} -o APT::Sandbox::User=root"
     shell(f"cd {tmp_path}; apt-get {own} --error-on=any update; apt-get {own} download quorate")
     assert (tmp_path / next(release.glob("*.deb")).name).exists()
 
