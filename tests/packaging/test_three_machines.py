@@ -48,6 +48,15 @@ def status(lab: Lab, number: int) -> str:
     return execute(lab, number, "quorate status || true")
 
 
+def until_three_vote(lab: Lab, asked: int) -> None:
+    until("three nodes vote", lambda: "3 of 3 voters up" in status(lab, asked), LIMIT_S)
+
+
+def shut_down(lab: Lab, number: int) -> None:
+    execute(lab, number, "systemctl poweroff")
+    until("the machine is off", lambda: not lab.backend.is_on(lab.machine(number)), LIMIT_S)
+
+
 def owner(lab: Lab, number: int) -> int:
     """Return the number of the node on which group `web` runs."""
     found = re.search(r"owner +n(\d)", execute(lab, number, "quorate group show web"))
@@ -106,7 +115,7 @@ def three_machines(name: str, system: Path, package: Path) -> Iterator[Lab]:
             until_clients_are_served(made)
             drills = "quorate drill list --json || echo '\"running\"'"
             until("the drill is over", lambda: '"running"' not in execute(made, 3, drills), LIMIT_S)
-            until("three nodes vote", lambda: "3 of 3 voters up" in status(made, 2), LIMIT_S)
+            until_three_vote(made, 2)
             yield made
     shutil.rmtree(system)
 
@@ -134,10 +143,9 @@ def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_answers(
                 execute(lab, number, f"{upgrade} -o DPkg::Options::=--force-unsafe-io")
                 assert "3 of 3 voters up" in status(lab, number), "the node has run through the upgrade"
                 assert execute(lab, number, "pgrep nginx || true") == "", "the upgrade has not started the service"
-                execute(lab, number, "systemctl poweroff")
-                until("the machine is off", lambda one=number: not lab.backend.is_on(lab.machine(one)), LIMIT_S)
+                shut_down(lab, number)
                 lab.power_on(number)
-                until("the node is back", lambda one=number: "3 of 3 voters up" in status(lab, one), LIMIT_S)
+                until_three_vote(lab, number)
             assert execute(lab, number, "cat /etc/debian_version").startswith("13.")
             execute(lab, other, f"quorate node resume n{number} && quorate group move web --to n{number} --wait")
             until_clients_are_served(lab)
@@ -170,8 +178,7 @@ def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: L
         case "stop":
             execute(lab, ended, "systemctl stop quorate")
         case "reboot":
-            execute(lab, ended, "systemctl poweroff")
-            until("the machine is off", lambda: not lab.backend.is_on(lab.machine(ended)), LIMIT_S)
+            shut_down(lab, ended)
         case _:
             lab.power_off(ended)
     until("another node runs the group", lambda: owner(lab, other) != ended, LIMIT_S)
@@ -180,7 +187,7 @@ def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: L
         execute(lab, ended, "systemctl start quorate")
     else:
         lab.power_on(ended)
-    until("three nodes vote", lambda: "3 of 3 voters up" in status(lab, other), LIMIT_S)
+    until_three_vote(lab, other)
 
 
 def test_forced_removal_of_the_package_stops_the_node_and_keeps_its_files(lab: Lab) -> None:
