@@ -139,3 +139,13 @@ def test_add_changes_nothing_if_no_node_can_have_the_address(nodes: TwoNodes) ->
     assert "shop" not in nodes.line.run("group", "list")
     nodes.worlds[1].checks["ip_address"] = check("interface_exists", "an interface works", "address", passed=True)
     nodes.line.run(*add)
+
+
+def test_add_does_not_start_a_virtual_machine_that_runs_on_another_node(nodes: TwoNodes) -> None:
+    through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
+    add = ("add", "mail", "--vm", "/etc/mail.xml", "--preview", *through)
+    for world, is_off in zip(nodes.worlds, (True, False), strict=True):
+        world.checks["virtual_machine"] = check("not_running", "it is off", "domain", passed=is_off)
+    for more in ((), ("--preferred", "node1"), ("--preferred", "node2", "--possible-owner", "node1")):
+        assert "runs on node2 already" in nodes.line.run(*add, *more, status=2)
+    nodes.line.run(*add, "--preferred", "node2")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from kit_cases import LIBVIRT
-from real_nodes.made_labs import namespaced, quorate_output
+from real_nodes.made_labs import namespaced, quorate, quorate_output
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -88,6 +88,11 @@ def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> No
     quorate_output(lab, 1, "group", "move", "guests", "--to", "node2", "--wait")
     until("the guest runs on node2", lambda: "." in output_of_guest(lab, 2), LIMIT_S)
     assert "B" not in output_of_guest(lab, 2)
+
+
+def test_machine_that_runs_already_is_not_added_on_another_node(lab: Lab) -> None:
+    refused = quorate(lab, 1, "add", "twice", "--vm", f"{SHARED_POINT}/guest.xml", "domain=guest")
+    assert "this runs on node2 already" in refused.stderr
 
 
 def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) -> None:

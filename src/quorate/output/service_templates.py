@@ -263,6 +263,13 @@ TEMPLATES: Final = (
         (_NAME, Question("password", "Password", "with which clients log in", is_secret=True), _ADDRESS),
         _redis,
     ),
+    Template(
+        "address",
+        "Address only",
+        "An address moves between nodes whose programs the cluster does not control.",
+        (_NAME, Question("address", "Address", "such as 192.0.2.10/24", option="--address")),
+        _address,
+    ),
     Template("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
 )
 

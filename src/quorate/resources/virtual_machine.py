@@ -20,6 +20,7 @@ from xml.etree import ElementTree as ET
 
 import msgspec
 
+from quorate.model.resources.node_check import NOT_RUNNING, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
@@ -110,6 +111,14 @@ class VirtualMachine(ResourceType):
     _created = ""
     """The name of a virtual machine that this instance has created, or began to create."""
     _stopping = False
+
+    @override
+    async def check_node(self) -> tuple[NodeCheck, ...]:
+        """Check that the virtual machine is off. Before a start, only the chosen node looks for it."""
+        domain = self.read_settings(Settings).domain
+        runs = await in_thread(_has_process, domain)
+        words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"
+        return (NodeCheck(code=NOT_RUNNING, words=words, passed=not runs, reason=reason * runs, property="domain"),)
 
     @override
     async def probe(self) -> str:
@@ -280,6 +289,13 @@ class VirtualMachine(ResourceType):
             return await call_alone(self.context, program, limit_ms)
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('libvirt-clients')}") from problem
+
+
+def _has_process(domain: str) -> bool:
+    try:
+        return Path("/proc", str(int((PID_FILES / f"{domain}.pid").read_text()))).exists()
+    except (OSError, ValueError):
+        return False
 
 
 def _name_in(definition: str) -> str:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from quorate.schema.resources import NewResource
 
 KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "postgresql", "redis")
-"""The options that choose a template. With `--disk` alone, the group has only a disk and perhaps an address."""
+"""The options that choose a template. Without one, the group has only a disk, an address, or both."""
 FIRST_START_S: Final = 120.0
 """The usual time limit. The first start can create a database, or fetch an image."""
 
@@ -72,7 +72,7 @@ def add(
       quorate add web --unit nginx --address 192.0.2.10/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
-    from quorate.cli.node_checks import node_warnings, with_findings
+    from quorate.cli.node_checks import node_warnings, refuse_second_copy, with_findings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.output.service_templates import NODE, changes_of
@@ -85,7 +85,9 @@ def add(
     owners = split_names(possible_owner)
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, properties, secrets)
-    questions = map(question_about, resources)
+    questions = [question_about(one) for one in resources]
+    if template.key == "vm" and not no_start:
+        refuse_second_copy(session, questions[-1], next(iter(split_names(preferred)), ""))
     found = tuple(one for question in questions for one in node_warnings(session, question, needs_address=True))
     if not (no_start or session.preview):
         is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
@@ -111,7 +113,8 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
     from quorate.model.problems import Refused, error
     from quorate.output.service_templates import TEMPLATES
 
-    chosen = [kind for kind in KINDS if f"--{kind}" in given] or ["disk"] * ("--disk" in given)
+    chosen = [kind for kind in KINDS if f"--{kind}" in given]
+    chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
         raise Refused([error("service_kind_unclear", options=", ".join(f"--{kind}" for kind in (*KINDS, "disk")))])
     (template,) = (one for one in TEMPLATES if one.key == chosen[0])

@@ -25,7 +25,7 @@ PROBLEMS: Final[Messages] = {
         "quorate node evict {node!q}",
     ),
     "drill_after_failures": Message(
-        "{node!n} has failed within the last hour, and more failures would lead to its quarantine",
+        "one more failure within this hour would put {node!n} into quarantine",
         cause="A drill that kills or isolates a node counts as a failure of this node.",
         remedy="wait an hour, or clear the failures: quorate node clear-quarantine {node!q}",
         status=409,

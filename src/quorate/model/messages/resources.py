@@ -151,6 +151,12 @@ PROBLEMS: Final[Messages] = {
         cause="A node can have a service address only if one of its network interfaces is in the same subnet.",
         remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
     ),
+    "runs_already": Message(
+        "nothing was created, because this runs on {nodes} already, and a start on another node would run it twice",
+        cause="Before a start, only the chosen node looks for a copy that the cluster has not started.",
+        remedy="shut it down first. Or, if it runs on one node that is not paused, take it over there: add "
+        "--preferred NODE already_running_action=adopt",
+    ),
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",
         cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "
@@ -230,7 +236,7 @@ PROBLEMS: Final[Messages] = {
         remedy="wait until the resource is unlocked",
     ),
     "resource_not_offline": Message(
-        "resource {resource} is not offline (state: {state}, desired state: {desired_state})",
+        "resource {resource} is not stopped for good (state: {state}, desired state: {desired_state})",
         cause="A resource can be deleted only if it is offline and should stay offline.",
         remedy="take the resource offline first: quorate resource stop {resource!q} --wait",
         status=409,

@@ -9,6 +9,8 @@ from quorate.model.resources.properties import PropertyValue
 
 PATH_SAFE: Final = "path_safe"
 """The code of the check that no ordinary user can change a path that root uses."""
+NOT_RUNNING: Final = "not_running"
+"""The code of the check that the resource does not run on a node already. `quorate add` then starts it on no other."""
 
 
 class NodeCheck(Value, frozen=True, kw_only=True):
