@@ -26,6 +26,7 @@ AWAY = EndedInterruption("g", Interruption(since_s=BEGAN_S - 1, cause="node_fail
 def cluster() -> Cluster:
     """Three nodes that can restart. Group g works on node 1."""
     made = Cluster(3)
+    made.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="x", quarantine_threshold=3))
     made.put(keys.fact(1, "software"), Software(can_restart=True))
     made.group()
     made.resource("r")
@@ -58,10 +59,16 @@ def test_drill_begins_only_if_the_whole_cluster_works_and_no_group_would_stay_of
     assert against(cluster) == ["drill_under_way", "drill_node_not_ready", "drill_group_not_online"]
 
 
+def test_failures_that_lead_to_no_quarantine_prevent_no_drill(cluster: Cluster) -> None:
+    for failures in ((900.0,), (-5000.0, -4000.0)):
+        cluster.put(f"{keys.NODE_FAILURES}1", NodeFailures(failures=failures))
+        assert against(cluster, "kill") == []
+
+
 def test_node_is_not_killed_or_isolated_if_it_could_stay_away(cluster: Cluster) -> None:
     cluster.put(keys.fact(1, "software"), Software())
     cluster.put(keys.fact(1, "watchdog"), WatchdogFact(incarnation="1.a", timeout_s=5.0))
-    cluster.put(f"{keys.NODE_FAILURES}1", NodeFailures(failures=(900.0,)))
+    cluster.put(f"{keys.NODE_FAILURES}1", NodeFailures(failures=(800.0, 900.0)))
     cluster.put(f"{keys.SPEC_FENCE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"}))
     known = ["drill_after_failures", "drill_fences_node"]
     assert against(cluster, "kill") == [*known, "node_cannot_restart", "drill_watchdog"]

@@ -111,7 +111,7 @@ def test_nginx_and_postgresql_are_highly_available_with_one_command_each(lab: La
         0,
         "node2",
     )
-    print(quorate_output(lab, 1, "drill", "kill", "node2", "--wait"))
+    print(quorate_output(lab, 2, "drill", "kill", "node2", "--wait"))  # the command outlives the node that it asks
     log = quorate_output(lab, 4, "logs", "web/server")
     assert len({line.split()[2] for line in log.splitlines() if "Started nginx" in line}) == 2, log
     assert "ready to accept" in quorate_output(lab, 4, "logs", "db/server", "-n", "500")

@@ -162,7 +162,6 @@ def test_python_of_the_package_has_the_authorities_and_time_zones_of_the_machine
 
 
 def test_service_moves_and_drains_as_the_tutorial_says(lab: Lab) -> None:
-    execute(lab, 3, "quorate node clear-quarantine n1")  # the README has had the same drill
     (moves,) = commands("docs/howto/three-machines.md", "6. ")
     follow(lab, 3, moves)
     assert owner(lab, 3) != 2

@@ -216,6 +216,13 @@ def test_shares_with_the_same_port_wait_for_their_addresses(node: Node) -> None:
 
 
 @pytest.mark.root
+def test_folder_is_created_on_a_new_disk(node: Node) -> None:
+    node.folder.rmdir()
+    node.service.send(node.nfs(), Online("r", 1))
+    node.service.state(ReportedState.ONLINE, "r", 30)
+    assert node.folder.is_dir()
+
+
 def test_folder_that_clients_must_not_use_is_refused_with_the_remedy(node: Node) -> None:
     (node.disk / "link").symlink_to(node.folder)
     refusals = {"missing": "create it", "link": f"set folder={node.folder}", "": "share a folder below it"}

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 START_LIMIT_S: Final = 10.0
 ASK_AGAIN_S: Final = 0.05
+UNIT_GROUP: Final = Path("/sys/fs/cgroup/system.slice/quorate.service")
+"""Exists when `systemctl start quorate` returns, which is before the sentinel has its lock."""
 
 
 def wait_for_service(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
@@ -42,6 +44,6 @@ def _node_runs(file_paths: FilePaths) -> bool:
     from quorate.node.hardening import is_locked
 
     try:
-        return is_locked(file_paths.sentinel_lock)
+        return is_locked(file_paths.sentinel_lock) or UNIT_GROUP.exists()
     except PermissionError:
         return False  # a user without this permission uses a profile instead

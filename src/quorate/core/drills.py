@@ -15,7 +15,7 @@ from quorate.core.fencing.targets import levels_of
 from quorate.core.forecast.losses import loss_of
 from quorate.core.forecast.simulate import predict
 from quorate.core.incidents.interruptions import EndedInterruption, interruption_cause
-from quorate.core.membership.quarantine import failures_of
+from quorate.core.membership.quarantine import is_near_quarantine
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.votes import majority_of
@@ -69,7 +69,7 @@ def objections(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> 
         if not spec.restart_action or restarts >= spec.restart_threshold:
             found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:
-        found += _node_failure_objections(view, drill, name)
+        found += _node_failure_objections(view, drill, name, decision_time.wall_s)
     return found
 
 
@@ -102,9 +102,9 @@ def _not_ready(view: ClusterView, node: int, wall_s: float, drilled: int = 0) ->
     return f"{node_name(view, node)} is suspected to have failed" if is_suspected else None
 
 
-def _node_failure_objections(view: ClusterView, drill: Drill, name: str) -> list[Problem]:
+def _node_failure_objections(view: ClusterView, drill: Drill, name: str, wall_s: float) -> list[Problem]:
     found = []
-    if failures_of(view, drill.node).failures:
+    if is_near_quarantine(view, drill.node, wall_s):
         found.append(error("drill_after_failures", where="drill", node=name))
     if levels_of(view, drill.node):  # the others would suspect the node, and fence it at once
         found.append(error("drill_fences_node", where="drill", node=name))

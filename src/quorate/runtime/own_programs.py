@@ -22,6 +22,6 @@ def python_module(name: str, *arguments: str) -> tuple[str, ...]:
     return (sys.executable, "-I" if sys.flags.isolated else "-P", "-m", name, *arguments)
 
 
-def start_command() -> str:
-    """Return the command that starts the node of this machine. The Debian package has a systemd unit for this."""
-    return "systemctl enable --now quorate" if sys.flags.isolated else "quorate node run"
+def start_command(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
+    """Return the command that starts the node, or another service, of this machine. The package has units for this."""
+    return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import NoReturn
 
 import click
@@ -108,11 +109,17 @@ def list_drills(session: Session) -> None:
 
 
 def _start(session: Session, kind: str, target: str) -> NoReturn:
+    from quorate.client.errors import ChangeFailed, NotFinished
     from quorate.schema.drills import NewDrill
 
     body = NewDrill(kind=kind, target=target)  # type: ignore[arg-type]
+    change = session.cluster.change("POST", "drills", body=body, reason=session.reason, preview=session.preview)
+    if session.wait_s is not None:
+        # The drill can kill the node that this command talks to. This way of waiting goes on when the node is back.
+        with contextlib.suppress(ChangeFailed, NotFinished):
+            change.wait(session.wait_s)
     session.finish(
-        session.change("POST", "drills", body=body),
+        change.answer,
         "the drill has succeeded",
         "the drill begins; its result will be in: quorate drill list",
     )

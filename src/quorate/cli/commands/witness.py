@@ -14,6 +14,7 @@ import click
 from quorate.cli.secret_files import join_token, token_options
 from quorate.cli.session import Session, local, not_empty
 from quorate.cli.terminal import print_page, say
+from quorate.runtime.own_programs import start_command
 
 if TYPE_CHECKING:
     from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
@@ -82,7 +83,7 @@ def join(
     if session.as_json:
         return session.print_json(record)
     say(f"{record.name} is a witness host of cluster {record.cluster_name} at {record.address}:{record.peer_port}")
-    say("next: start the witness host on this machine: quorate witness serve")
+    say(f"next: start the witness host on this machine: {start_command('quorate-witness', 'quorate witness serve')}")
     say("then let it vote, on a node of the cluster:")
     say(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")
 

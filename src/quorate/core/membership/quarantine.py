@@ -54,6 +54,15 @@ def failures_of(view: ClusterView, node: int) -> NodeFailures:
     return known.record if known is not None else NodeFailures()
 
 
+def _recent_failures(view: ClusterView, node: int, wall_s: float) -> list[float]:
+    return [at for at in failures_of(view, node).failures if -CLOCK_STEP_S <= wall_s - at < PERIOD_S]
+
+
+def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
+    """Return True if one more failure now would put the node into quarantine."""
+    return 0 < threshold(view) <= len(_recent_failures(view, node, wall_s)) + 1
+
+
 def is_uncounted(view: ClusterView, node: int) -> bool:
     """Return True if the node's last incarnation ended in a failure that is not counted yet."""
     member = view.authority.members.get(node)
@@ -81,7 +90,7 @@ def failure_count_transaction(view: ClusterView, wall_s: float) -> tuple[tuple[G
             continue
         member, known = view.authority.members[node], view.node_failures.get(node)
         key = f"{keys.NODE_FAILURES}{node}"
-        recent = [at for at in failures_of(view, node).failures if -CLOCK_STEP_S <= wall_s - at < PERIOD_S]
+        recent = _recent_failures(view, node, wall_s)
         expulsions = failures_of(view, node).expulsions
         if not is_back(view, node):
             expulsions = (*expulsions, wall_s)[-FAILURES_KEPT:]

@@ -243,10 +243,12 @@ class SharedFolder(SandboxedService):
             raise ResourceFailed(f"the configuration of the server cannot be written: {problem}") from problem
 
     def _write_beside(self, folder: Path) -> str:
+        # Only on a new disk: if data are missing, clients must not get an empty folder in their place.
+        if _is_empty_disk(folder.parent):
+            folder.mkdir(exist_ok=True)
         if not folder.is_dir():
             raise CannotComeOnlineHere(
-                f"there is no folder {folder}; create it on the shared disk, and let this resource depend on the File "
-                "System"
+                f"there is no folder {folder}; create it on a File System that this resource depends on"
             )
         if folder.resolve() != folder:
             raise CannotComeOnlineHere(f"{folder} is a link; set folder={folder.resolve()}")
@@ -273,3 +275,7 @@ class SharedFolder(SandboxedService):
 
 def _family(host: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ipaddress.ip_address(host).version == 6 else socket.AF_INET
+
+
+def _is_empty_disk(folder: Path) -> bool:
+    return folder.is_mount() and {one.name for one in folder.iterdir()} <= {"lost+found"}
