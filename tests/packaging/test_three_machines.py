@@ -113,8 +113,7 @@ def three_machines(name: str, system: Path, package: Path) -> Iterator[Lab]:
                 follow(made, number, install)
             print(follow(made, 1, four, typed="yes"))
             until_clients_are_served(made)
-            drills = "quorate drill list --json || echo '\"running\"'"
-            until("the drill is over", lambda: '"running"' not in execute(made, 3, drills), LIMIT_S)
+            until("the drill is over", lambda: "succeeded" in execute(made, 1, "quorate drill list"), LIMIT_S)
             until_three_vote(made, 2)
             yield made
     shutil.rmtree(system)
@@ -187,6 +186,10 @@ def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: L
     else:
         lab.power_on(ended)
     until_three_vote(lab, other)
+
+
+def test_saved_profile_knows_all_nodes(lab: Lab) -> None:
+    assert "10.77.1.3" in execute(lab, 1, "grep -rh 10.77 ~/.config/quorate")
 
 
 def test_forced_removal_of_the_package_stops_the_node_and_keeps_its_files(lab: Lab) -> None:

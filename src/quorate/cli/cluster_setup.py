@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from quorate.adapters.profiles import PROFILE_ENVIRONMENT
 from quorate.core.validation.proposal import Proposal
 from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.problems import Problem, error
@@ -64,12 +65,15 @@ class ClusterSetup(LocalValue):
                 self._step(node.machine, START)
                 self.say(f"{node.name} has joined")
         voters = min(len(nodes), 3) if len(nodes) != 2 else 1  # the second of two nodes needs a third vote first
-        return self._wait(
+        status = self._wait(
             "all nodes to be up and to vote",
             lambda status: (
                 sum(one.state == "up" for one in status.nodes) >= len(nodes) and len(status.store.voters_up) >= voters
             ),
         )
+        # The saved profile knows only the first node, until it is used. Afterwards, it works while that node is down.
+        self.run(first.machine, ("env", f"{PROFILE_ENVIRONMENT}={self.name}", "quorate", "status"), b"")
+        return status
 
     def _step(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:
         ended = self.run(machine, words, given)

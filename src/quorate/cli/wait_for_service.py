@@ -17,8 +17,6 @@ if TYPE_CHECKING:
 
 START_LIMIT_S: Final = 10.0
 ASK_AGAIN_S: Final = 0.05
-UNIT_GROUP: Final = Path("/sys/fs/cgroup/system.slice/quorate.service")
-"""Exists when `systemctl start quorate` returns, which is before the sentinel has its lock."""
 
 
 def wait_for_service(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
@@ -44,6 +42,16 @@ def _node_runs(file_paths: FilePaths) -> bool:
     from quorate.node.hardening import is_locked
 
     try:
-        return is_locked(file_paths.sentinel_lock) or UNIT_GROUP.exists()
+        return is_locked(file_paths.sentinel_lock) or (file_paths.identity.exists() and _systemd_starts_it())
     except PermissionError:
         return False  # a user without this permission uses a profile instead
+
+
+def _systemd_starts_it() -> bool:
+    """Return True also before the sentinel has its lock: right after `systemctl start`, or after a crash or a drill."""
+    from quorate.runtime.child_programs import ChildProgram
+
+    if not Path("/run/systemd/system").exists():
+        return False
+    asked = ChildProgram(("systemctl", "is-active", "quorate"), limit_s=START_LIMIT_S).run_blocking()
+    return asked.output.strip() in {b"active", b"activating"}
