@@ -31,6 +31,7 @@ from real_nodes.postgresql_replicas import (
     three_replicas,
     watch_until,
 )
+from servers.postgresql_programs import VERSION
 
 from quorate.cli.property_values import given_properties
 from quorate.model.problems import Refused
@@ -78,7 +79,7 @@ async def test_takeover_never_creates_or_empties_a_database(tmp_path: Path) -> N
 
     # Somebody has restored a backup where a deleted resource had begun a copy.
     (tmp_path / "n1").mkdir()
-    (tmp_path / "n1/PG_VERSION").write_text("15\n")
+    (tmp_path / "n1/PG_VERSION").write_text(f"{VERSION}\n")
     (tmp_path / "n1.incomplete").write_text("a former resource")
     assert await replica.has_data()
     with pytest.raises(CannotComeOnlineHere, match="did not finish its copy"):

@@ -36,7 +36,7 @@ pytestmark = pytest.mark.root
 
 UNUSUAL_DEFAULTS = """DO $$ DECLARE one record; BEGIN
 FOR one IN SELECT name, CASE WHEN vartype = 'bool' THEN (NOT setting::bool)::text ELSE '1' END AS value FROM pg_settings
-    WHERE context = 'user' AND name !~ '^(transaction|debug|trace|wal_sender|tcp)_'
+    WHERE context = 'user' AND name !~ '^(transaction_[rd]|(debug|trace|wal_sender|tcp)_)'
     AND (vartype = 'bool' OR name LIKE '%timeout')
 LOOP EXECUTE format('ALTER DATABASE postgres SET %I = %L', one.name, one.value); END LOOP; END $$;
 CREATE ROLE nobody;

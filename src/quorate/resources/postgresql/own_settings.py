@@ -9,7 +9,6 @@ FIXED: Final = {
     "full_page_writes": "on",
     "hot_standby": "on",
     "primary_slot_name": "",
-    "promote_trigger_file": "",
     "recovery_min_apply_delay": "0",
     "recovery_target_timeline": "latest",
     "restart_after_crash": "off",  # `online` starts it again, and lets clients in when the members have everything
@@ -24,6 +23,7 @@ OWN_SETTINGS: Final = frozenset(FIXED) | {
     *("primary_conninfo", "shared_preload_libraries", "synchronous_standby_names"),
     *("recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"),
     *("include", "include_dir", "include_if_exists", "unix_socket_directories"),
+    "promote_trigger_file",  # only version 15 knows it
 }
 """Settings that the administrator cannot change, because the promises of the cluster depend on them."""
 
