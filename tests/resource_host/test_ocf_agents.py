@@ -267,6 +267,7 @@ def test_service_of_an_agent_answers_until_it_is_taken_offline(host: HostUnderTe
 DEBIAN = """
 ip link set lo up
 for folder in /etc /run /var/lib /var/log; do
+  mkdir -p $folder/postgresql
   mount -t tmpfs -o mode=755 tmpfs $folder/postgresql
   chown postgres:postgres $folder/postgresql
 done

@@ -109,7 +109,8 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
     (root / "etc/fstab").write_text("")
     masked = [root / "etc/systemd/system" / unit for unit in _CONSOLES]
     # systemd deletes the files in /tmp at every boot. The overlay would hide files of this computer that are in use.
-    for path in (*masked, root / "etc/tmpfiles.d/tmp.conf"):
+    # For the same reason, no file system is mounted there.
+    for path in (*masked, root / "etc/tmpfiles.d/tmp.conf", root / "etc/systemd/system/tmp.mount"):
         path.unlink(missing_ok=True)
         path.symlink_to("/dev/null")
     packaged, unit = root / "usr/lib/systemd/system" / UNIT, _SOURCE / "packaging/systemd" / UNIT

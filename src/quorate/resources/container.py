@@ -204,6 +204,9 @@ class Container(SandboxedService):
         )
         assert self._sandbox is not None
         end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
+        if end.exit_code != 0 and "conmon exited prematurely" in end.text:
+            # Podman 5 fails when it first notices that the former container was killed.
+            end = await self._sandbox.call(program, limit_ms=CALL_LIMIT_MS)
         if end.exit_code != 0:
             raise ResourceFailed(f"the container did not start: {end.text}")
         for line in end.output.splitlines():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 
 from hpack import Encoder, NeverIndexedHeaderTuple
 
@@ -64,5 +64,6 @@ async def http2_server(answer: Callable[[int], bytes]) -> AsyncGenerator[str]:
         finally:
             writer.transport.abort()
 
-    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+    # `async with` would wait until the clients have closed their connections.
+    with closing(await asyncio.start_server(serve, "127.0.0.1", 0)) as server:
         yield f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"

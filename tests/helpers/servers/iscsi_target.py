@@ -22,6 +22,7 @@ DISK_BYTES = 16 << 20
 BLOCK_BYTES = 512
 LIMIT_S = 60.0
 _NORMAL_SESSION = 2
+_UNDERFLOW = 1
 _NONE, _READ, _WRITE = 0, 1, 2
 
 
@@ -30,21 +31,11 @@ class _Sense(ctypes.Structure):
         ("error_type", ctypes.c_ubyte),
         ("key", ctypes.c_int),
         ("ascq", ctypes.c_int),
-        ("bits", ctypes.c_ubyte),
-        ("bit_pointer", ctypes.c_ubyte),
-        ("field_pointer", ctypes.c_uint16),
-    ]
-
-
-class _Data(ctypes.Structure):
-    _fields_ = [  # type: ignore[mutable-override]
-        ("size", ctypes.c_int),
-        ("data", ctypes.POINTER(ctypes.c_ubyte)),
     ]
 
 
 class _Task(ctypes.Structure):
-    """The struct scsi_task of libiscsi 1.19, up to the last field that is read here."""
+    """The struct scsi_task of libiscsi, up to the last field that is read here. Later ones differ between releases."""
 
     _fields_ = [  # type: ignore[mutable-override]
         ("status", ctypes.c_int),
@@ -55,7 +46,6 @@ class _Task(ctypes.Structure):
         ("residual_status", ctypes.c_int),
         ("residual", ctypes.c_size_t),
         ("sense", _Sense),
-        ("datain", _Data),
     ]
 
 
@@ -107,16 +97,19 @@ class Session:
         task = self._library.scsi_create_task(
             ctypes.c_int(len(command)), block, ctypes.c_int(direction), ctypes.c_int(count_bytes)
         )
+        buffer = ctypes.create_string_buffer(count_bytes if direction == _READ else 0)
+        if direction == _READ:
+            self._library.scsi_task_add_data_in_buffer(task, ctypes.c_int(count_bytes), buffer)
         done = self._library.iscsi_scsi_command_sync(self._context, ctypes.c_int(1), task, out)
         if not done:
             raise OSError(self._error())
         try:
             answer = done.contents
-            received = bytes(answer.datain.data[: answer.datain.size]) if answer.datain.size > 0 else b""
+            received = buffer.raw[: count_bytes - (answer.residual if answer.residual_status == _UNDERFLOW else 0)]
             sensed = answer.status == Status.CHECK_CONDITION
             return Answer(
                 answer.status & 0xFF,
-                received if not sensed else b"",
+                received if answer.status == Status.GOOD else b"",
                 answer.sense.key if sensed else 0,
                 answer.sense.ascq if sensed else 0,
             )

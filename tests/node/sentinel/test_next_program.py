@@ -43,7 +43,7 @@ def test_next_program_loads_with_ordinary_priority(tmp_path: Path) -> None:
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\nchrt -p $$\nnice\n")
     program.chmod(0o700)
-    policy, _, nice = execute(tmp_path, program).splitlines()
+    policy, *_, nice = execute(tmp_path, program).splitlines()
     assert "SCHED_OTHER" in policy
     assert nice == "0"
 

@@ -6,7 +6,7 @@ import asyncio
 import dataclasses
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -336,10 +336,9 @@ async def test_separate_host_is_ended_when_its_resource_no_longer_needs_it(tmp_p
 
 @pytest.mark.conformance("RS-13", "RM-04")
 async def test_running_resource_gets_a_host_of_its_own_when_it_comes_online_the_next_time(tmp_path: Path) -> None:
-    async with (
-        restarted(tmp_path, BOTH) as node,
-        await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock"),
-    ):
+    async with AsyncExitStack() as last, restarted(tmp_path, BOTH) as node:
+        # Since Python 3.12, `async with` would wait for the connection of the node.
+        last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock")).close)
 
         def write(revision: int, key: str, value: Value) -> None:
             node.loop.watched(Position(1, revision), [Change(key, encode(value), revision)])

@@ -113,12 +113,14 @@ def _read_state(text: str) -> RedisState:
     replicas = (
         dict(part.split("=", 1) for part in value.split(",")) for name, value in values.items() if _is_one(name)
     )
+    # After a restart, Redis 8 estimates its offset from the size of its file. That can be more than it has.
+    has_only_restarted = values["role"] == "slave" and values.get("repl_backlog_active") == "0"
     return RedisState(
         data=data,
         generation=int(generation),
         mark=int(mark),
         is_secured=values.get("secured") == "1",
-        offset=_count(values["master_repl_offset"]),
+        offset=0 if has_only_restarted else _count(values["master_repl_offset"]),
         stream=values["master_replid"],
         changes=int(values["rdb_changes_since_last_save"]),
         is_replica=values["role"] == "slave",

@@ -9,6 +9,7 @@ their files and locks again. In this grace period, nobody can open other files.
 
 from __future__ import annotations
 
+import shutil
 import socket
 import struct
 from pathlib import Path
@@ -109,7 +110,7 @@ class NfsShare(SharedFolder):
         # Clients renew their lease in time if they have at most two thirds of the grace period.
         return f"""NFS_CORE_PARAM {{
   Protocols = 4; NFS_Port = {settings.port}; {_bind_setting(settings.address)}
-  Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false;
+  Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false; {_flusher_setting()}
 }}
 NFS_KRB5 {{ Active_krb5 = false; }}
 NFSv4 {{
@@ -130,6 +131,12 @@ EXPORT {{
     @override
     def _command(self, configuration: str) -> tuple[str, ...]:
         return ("ganesha.nfsd", "-F", "-f", configuration, "-L", "/dev/stdout", "-p", f"{configuration}.pid")
+
+
+def _flusher_setting() -> str:
+    """Return the setting without which nfs-ganesha 6 ends in a container, or an empty text for older releases."""
+    name, program = "allow_set_io_flusher_fail", shutil.which("ganesha.nfsd")
+    return f"{name} = true;" if program and name.encode() in Path(program).read_bytes() else ""
 
 
 def _bind_setting(address: str) -> str:
