@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 from loop_clock import leap
+from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.file_systems import is_released
@@ -250,11 +251,11 @@ async def test_check_refuses_what_is_refused_as_a_data_disk(devices: tuple[str, 
         return [problem.code for problem in await quorum_storage_problems("block_device", path, limit_s=LIMIT_S)]
 
     disk = devices[0]
-    run("addpart", disk, "1", "8", "8")
+    add_partition(disk, 8)
     try:
         assert await codes(f"{disk}p1") == ["quorum_disk_not_whole"]
     finally:
-        run("delpart", disk, "1")
+        delete_partition(disk)
     assert await codes(str(tmp_path / "image")) == ["quorum_disk_not_whole"]
     assert await codes(str(tmp_path / "missing")) == ["quorum_storage_unusable"]
     assert await codes(disk) == ["quorum_storage_without_reservations"]

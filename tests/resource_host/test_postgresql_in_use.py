@@ -21,7 +21,7 @@ from real_nodes.postgresql_replicas import (
     three_replicas,
     watch_until,
 )
-from servers.postgresql_programs import PROGRAMS
+from servers.postgresql_programs import PROGRAMS, VERSION
 
 from quorate.model.resources.properties import check_value
 from quorate.resources.postgresql.manifest import MANIFEST
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.root
 
 UNUSUAL_DEFAULTS = """DO $$ DECLARE one record; BEGIN
 FOR one IN SELECT name, CASE WHEN vartype = 'bool' THEN (NOT setting::bool)::text ELSE '1' END AS value FROM pg_settings
-    WHERE context = 'user' AND name !~ '^(transaction_[rd]|(debug|trace|wal_sender|tcp)_)'
+    WHERE context = 'user' AND name !~ '^(transaction|debug|trace|wal_sender|tcp)_'
     AND (vartype = 'bool' OR name LIKE '%timeout')
 LOOP EXECUTE format('ALTER DATABASE postgres SET %I = %L', one.name, one.value); END LOOP; END $$;
 CREATE ROLE nobody;
@@ -89,6 +89,16 @@ async def test_failover_works_whatever_the_defaults_of_sessions_are(replicas: Re
     await replicas.promote(1, 3, 2)
     assert await first.is_alive()
     assert await ask(1, "TABLE before", "template1") == "arrived\n"
+
+
+async def test_limit_for_transactions_does_not_apply_to_the_resource(replicas: Replicas) -> None:
+    limit = "SELECT count(*) FROM pg_settings WHERE name = 'transaction_timeout' AND setting <> '0'"
+    is_known = int(VERSION) >= 17
+    change(replicas[1], settings=["shared_buffers=16MB", *["transaction_timeout=5s"] * is_known])
+    await replicas[1].create()
+    await replicas.promote(1, 1)
+    assert await ask(1, limit) == f"{is_known:d}\n"
+    assert await replicas[1]._server.query(limit) == [("0",)]
 
 
 async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, Target, running_target, write
 
 from quorate.adapters.scsi.commands import Status
@@ -34,9 +35,9 @@ def partition(tmp_path: Path) -> Iterator[str]:
     words = ("losetup", "--find", "--show", str(image))
     disk = subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
     try:
-        subprocess.run(("addpart", disk, "1", "8", "8"), check=True)
+        add_partition(disk, 8)
         yield f"{disk}p1"
-        subprocess.run(("delpart", disk, "1"), check=True)
+        delete_partition(disk)
     finally:
         subprocess.run(("losetup", "--detach", disk), check=True)
 

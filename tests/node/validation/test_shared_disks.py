@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, running_target
 
 from quorate.adapters.scsi.reservations import Reservations
@@ -39,7 +40,7 @@ def test_disk_with_a_mounted_partition_is_not_reserved(tmp_path: Path) -> None:
     image.write_bytes(bytes(4 << 20))
     disk = _output("losetup", "--find", "--show", str(image))
     try:
-        _output("addpart", disk, "1", "8", "8000")
+        add_partition(disk, 8000)
         assert "is mounted" not in use_of(disk)
         assert "only a whole disk" in use_of(f"{disk}p1")
         _output("mkfs.ext4", "-q", f"{disk}p1")
@@ -48,7 +49,7 @@ def test_disk_with_a_mounted_partition_is_not_reserved(tmp_path: Path) -> None:
             assert "is mounted" in use_of(disk)
         finally:
             _output("umount", str(tmp_path))
-            _output("delpart", disk, "1")
+            delete_partition(disk)
     finally:
         _output("losetup", "--detach", disk)
 

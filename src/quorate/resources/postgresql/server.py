@@ -23,7 +23,7 @@ from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
-from quorate.resources.postgresql.statements import IS_PAUSED
+from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_LIMIT
 from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files_of_administrator, server_values
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import Context, ResourceFailed
@@ -232,6 +232,8 @@ class Server:
         if session is None or not session.is_open:
             source = f"{local_connection(self.settings, str(self._folder))} {kind}"
             session = self._sessions[kind] = await Session.open(source)
+            if not kind:
+                await session.ask(NO_TRANSACTION_LIMIT)
         return session
 
     def disconnect(self, *kinds: str) -> None:

@@ -60,8 +60,6 @@ class Session:
             is_refused = bool(_REFUSAL.search(problem))
             raise (QueryRefused if is_refused else QueryFailed)(problem)
         connection.nonblocking = 1
-        if connection.server_version >= 170_000:  # older servers refuse a connection that has this setting
-            await session.ask_until_done("SET transaction_timeout = 0")
         return session
 
     @property

@@ -11,6 +11,9 @@ HELD_BACK: Final = "canceling wait for synchronous replication"
 """A part of the warning that proves that a commit has waited for other nodes."""
 
 
+NO_TRANSACTION_LIMIT: Final = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'"
+"""Versions before 17 refuse a connection with this setting, so it is not among the settings of every session."""
+
 RELOAD: Final = "SELECT pg_reload_conf()"
 LOADED: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in CHANGING)
 """Return the setting that this session sees.
