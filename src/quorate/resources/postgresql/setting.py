@@ -33,6 +33,7 @@ from quorate.resources.postgresql.statements import (
     HELD_BACK,
     LOADED,
     LOG_END,
+    NO_TRANSACTION_LIMIT,
     OVERRIDES,
     RELOAD,
     WAIT_FOR_OTHERS,
@@ -168,7 +169,7 @@ class LoadedSetting:
                 session.warnings.clear()
                 while not any(HELD_BACK in warning for warning in session.warnings):
                     await session.ask_until_done(COMMIT)
-                await session.ask_until_done("RESET ALL")
+                await session.ask_until_done(f"RESET ALL; {NO_TRANSACTION_LIMIT}")
         except TimeoutError:
             raise ResourceFailed("PostgreSQL acknowledges changes, although no other node has them") from None
         except BaseException:
