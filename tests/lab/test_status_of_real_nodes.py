@@ -137,12 +137,8 @@ def test_node_with_an_older_release_is_admitted_with_the_proposed_version(cluste
         cluster.lab.power_off("node3")
         cluster.lab.power_on("node3", PROGRAM)
 
-    def names_version() -> bool:
-        """The others hear the node a moment before it asks to be admitted, and names its version."""
-        return f"as on the other nodes: {VERSION}" in (problem(cluster, "node_outside", "node1") or "")
-
-    until("the status names the version", names_version, LIMIT_S)
-    solve(cluster, "node_outside", install)
+    # Such a node does not ask to be admitted, so only its own status knows the reason.
+    assert f"as on the other nodes: {VERSION}" in solve(cluster, "node_outside", install)
     until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
 
 
