@@ -15,6 +15,7 @@ from promises import check_nothing_lost
 from real_nodes.redis_replicas import (
     KEY,
     LIMIT_S,
+    NAME,
     PORT,
     SECRETS,
     administer,
@@ -225,7 +226,7 @@ async def older_server(replica: Redis, *options: str) -> AsyncIterator[None]:
     words = ("--port", str(PORT), "--bind", *own.listen_addresses, "--dir", own.data_folder, "--appendonly", "yes")
     words += ("--requirepass", SECRETS["password"], "--masterauth", SECRETS["password"], "--save", "")
     words += ("--replica-announce-ip", replica.context.node, "--repl-diskless-sync-delay", "0")
-    server = await asyncio.create_subprocess_exec("redis-server", *words, *options, user="redis")
+    server = await asyncio.create_subprocess_exec(f"{NAME}-server", *words, *options, user="redis")
 
     async def answers() -> bool:
         return await ask(int(replica.context.node[1:]), "PING") == "PONG"

@@ -28,6 +28,7 @@ PORT: Final = 21_000 + os.getpid() % 1_000  # several test files can run at the 
 KEY: Final = bytes(HEARTBEAT_KEY_BYTES)
 """The key of the cluster from which the authority is derived."""
 SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
+NAME = "redis" if shutil.which("redis-server") else "valkey"
 LIMIT_S: Final = 60.0
 
 
@@ -58,7 +59,7 @@ def at(node: int) -> Replica:
 
 async def ask(node: int, *command: str, password: str = SECRETS["password"], port: int = PORT) -> str:
     """Return the answer to a client, also if it is an error."""
-    words = ("redis-cli", "-h", f"127.0.0.{node}", "-p", str(port), *command)
+    words = (f"{NAME}-cli", "-h", f"127.0.0.{node}", "-p", str(port), *command)
     client = await asyncio.create_subprocess_exec(
         *words,
         env={**os.environ, "REDISCLI_AUTH": password},
