@@ -303,7 +303,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
         at and f" at {at}", t.times("maintained", n)
     ),
     r"{N} (?:is joining|has started and will)|will admit node {N}": lambda t, *ns: t.is_joining("".join(ns)),
-    r"solve the reported problem of node {N}": lambda t, n: not t.is_up(n),
+    r"(?:solve the reported problem of|if not, look on) node {N}": lambda t, n: not t.is_up(n),
     r"before that, it was stopped{T}": lambda t, at: t.is_time(at, t.times("shut down", t.subject)),
     r"{N} was in the cluster before the cluster went down": lambda t, n: t.last(n, LIVES) == "shut down",
     r"the group will start on {N}": lambda t, n: t.are_best([n]),

@@ -124,7 +124,7 @@ def test_joining_node_is_admitted_after_the_proposed_wait(cluster: Cluster) -> N
             return bool(found)
 
         until("the status shows node_joining", is_joining, LIMIT_S)
-    assert found[0] == "wait up to 10 s: the cluster will admit node3; if not, see quorate status there"
+    assert found[0] == "wait up to 10 s: the cluster will admit node3; if not, look on node3: quorate status"
     until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
 
 

@@ -82,7 +82,7 @@ def test_every_command_that_an_explanation_advises_becomes_a_button() -> None:
     lists = "".join(re.findall(r"What would help\n((?:  \|   - .*\n)+)", texts))
     advice = set(re.findall(r"- (.*\bquorate \w.*)", lists))
     assert len(advice) > 10
-    advice = {text.removesuffix("quorate status there") for text in advice}  # no console reaches a node that is not up
+    advice = {text.partition("if not, look on")[0] for text in advice}  # no console reaches a node that is not up
     assert not [text for text in advice if re.search(r"quorate \w", remedy_of(text).words)]
 
 

@@ -45,7 +45,7 @@ def test_start_is_proposed_for_a_node_that_is_off() -> None:
 
 def test_wait_is_proposed_for_a_node_that_is_about_to_be_admitted() -> None:
     assert steps(without_third(asks=True, heard=True)) == (
-        "wait up to 10 s: the cluster will admit node n3; if not, see quorate status there",
+        "wait up to 10 s: the cluster will admit node n3; if not, look on node n3: quorate status",
     )
 
 

@@ -70,7 +70,8 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
             f"open UDP port {port} in the firewalls of {with_kind(name)} and the other nodes, and between them"
         )
     elif join_request is not None:
-        steps.append(f"wait up to 10 s: the cluster will admit {with_kind(name)}; if not, see quorate status there")
+        wait = f"wait up to 10 s: the cluster will admit {with_kind(name)}"
+        steps.append(f"{wait}; if not, look on {with_kind(name)}: quorate status")
     elif not steps:
         steps.append(
             f"{with_kind(name)} runs but has not asked to be admitted; find the reason on {with_kind(name)}: "
