@@ -149,3 +149,9 @@ def test_add_does_not_start_a_virtual_machine_that_runs_on_another_node(nodes: T
     for more in ((), ("--preferred", "node1"), ("--preferred", "node2", "--possible-owner", "node1")):
         assert "runs on node2 already" in nodes.line.run(*add, *more, status=2)
     nodes.line.run(*add, "--preferred", "node2")
+
+
+def test_add_starts_no_virtual_machine_while_a_node_is_silent(nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(nodes.worlds[1], "check_node", lambda _: asyncio.Event().wait())
+    through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
+    assert "node2 [may_run_already" in nodes.line.run("add", "mail", "--vm", "/etc/mail.xml", *through, status=2)

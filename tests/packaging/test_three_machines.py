@@ -134,6 +134,7 @@ def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_answers(
     output_of(*apt, "--download-only", "full-upgrade")  # the machines reach no mirror
     upgrade = "DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download --no-install-recommends full-upgrade"
     with three_machines("dist", system, package) as lab:
+        until("the drill has its incident", lambda: "n1" in execute(lab, 1, "quorate incident list"), LIMIT_S)
         incidents = execute(lab, 1, "quorate incident list")
         for number in (3, 2, 1):
             other = number % 3 + 1
@@ -189,7 +190,7 @@ def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: L
 
 
 def test_saved_profile_knows_all_nodes(lab: Lab) -> None:
-    assert "10.77.1.3" in execute(lab, 1, "grep -rh 10.77 ~/.config/quorate")
+    assert "10.77.1.3" in execute(lab, 1, "grep -rh 10.77 $XDG_CONFIG_HOME/quorate")
 
 
 def test_forced_removal_of_the_package_stops_the_node_and_keeps_its_files(lab: Lab) -> None:

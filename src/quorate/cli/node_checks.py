@@ -25,13 +25,18 @@ def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> Change
 
 
 def refuse_second_copy(session: Session, question: CanRunRequest, preferred: str) -> None:
-    """Raise Refused if a new resource runs already, unless only on the node `preferred`, which will start it."""
+    """Raise Refused if a new resource runs already, or if a node that is up does not say whether it does.
+
+    The resource may run on the node `preferred` alone, if this node will take it over.
+    """
     from quorate.model.problems import Refused, error
     from quorate.model.resources.node_check import NOT_RUNNING
     from quorate.schema.objects import NodeView
 
     answer = _ask(session, replace(question, possible_owners=()))
-    nodes = [node for one in (answer.checks if answer else ()) if one.code == NOT_RUNNING for node in one.failed_on]
+    if answer.silent:
+        raise Refused([error("may_run_already", nodes=", ".join(answer.silent))])
+    nodes = [node for one in answer.checks if one.code == NOT_RUNNING for node in one.failed_on]
     may_own = not question.possible_owners or preferred in question.possible_owners
     if nodes == [preferred] and may_own and session.fetch(NodeView, "nodes", preferred).state == "up":
         return
@@ -39,15 +44,10 @@ def refuse_second_copy(session: Session, question: CanRunRequest, preferred: str
         raise Refused([error("runs_already", nodes=", ".join(nodes))])
 
 
-def _ask(session: Session, question: CanRunRequest) -> CanRunAnswer | None:
-    from quorate.client.errors import NotNow, OutcomeUnknown
-    from quorate.model.problems import Refused
+def _ask(session: Session, question: CanRunRequest) -> CanRunAnswer:
     from quorate.schema.can_run import CanRunAnswer
 
-    try:
-        return session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
-    except (Refused, NotNow, OutcomeUnknown):
-        return None
+    return session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
 
 
 def node_warnings(session: Session, question: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
@@ -56,10 +56,13 @@ def node_warnings(session: Session, question: CanRunRequest, *, needs_address: b
     Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why. With
     `needs_address`, raise Refused if all nodes say that they cannot have the address of the resource.
     """
+    from quorate.client.errors import NotNow, OutcomeUnknown
     from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE
 
-    if (answer := _ask(session, question)) is None:
+    try:
+        answer = _ask(session, question)
+    except (Refused, NotNow, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.silent else ():
         if one.code == "interface_exists" and not one.passed_on:

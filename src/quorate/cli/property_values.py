@@ -18,7 +18,6 @@ from quorate.output.property_value import entries_of
 
 Find = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
-"""Matches a comma between two entries of a list. A comma after a backslash belongs to the entry."""
 
 
 def given_properties(option: str, given: Iterable[str], find: Find) -> dict[str, PropertyValue]:

@@ -39,7 +39,7 @@ class EtcdReport(Value, frozen=True, kw_only=True):
     data: str = ""
     """The series whose format the data had then."""
     of_quorum_resource: str = ""
-    """The version with which the member of the quorum resource last ran. Only the coordinator reports it."""
+    """The last known version of the database member on the quorum resource. Only the coordinator reports it."""
     restarts: bool = False
     """True from an upgrade of the node until its member runs the installed version, or turns out to keep its own."""
 

@@ -1,4 +1,4 @@
-"""Name a missing package as the distribution of this node does."""
+"""Say how to install a missing package on the distribution of this node."""
 
 from __future__ import annotations
 

@@ -157,6 +157,11 @@ PROBLEMS: Final[Messages] = {
         remedy="shut it down first. Or, if it runs on one node that is not paused, take it over there: add "
         "--preferred NODE already_running_action=adopt",
     ),
+    "may_run_already": Message(
+        "nothing was created, because these nodes have not said in time whether it runs there already: {nodes}",
+        cause="A virtual machine that runs twice can destroy its disks. A busy node can need too long for its answer.",
+        remedy="run the command again",
+    ),
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",
         cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "
@@ -236,7 +241,7 @@ PROBLEMS: Final[Messages] = {
         remedy="wait until the resource is unlocked",
     ),
     "resource_not_offline": Message(
-        "resource {resource} is not stopped for good (state: {state}, desired state: {desired_state})",
+        "resource {resource} must be stopped first (state: {state}, desired state: {desired_state})",
         cause="A resource can be deleted only if it is offline and should stay offline.",
         remedy="take the resource offline first: quorate resource stop {resource!q} --wait",
         status=409,

@@ -113,7 +113,7 @@ def _read_state(text: str) -> RedisState:
     replicas = (
         dict(part.split("=", 1) for part in value.split(",")) for name, value in values.items() if _is_one(name)
     )
-    # After a restart, Redis 8 estimates its offset from the size of its file. That can be more than it has.
+    # After a restart, Redis 7 reports the offset 0. Redis 8 reports another one, which no primary has confirmed.
     has_only_restarted = values["role"] == "slave" and values.get("repl_backlog_active") == "0"
     return RedisState(
         data=data,

@@ -185,7 +185,7 @@ def _numbers(present: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
 
 
 def _changed(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
-    """Return the options of the command for the numbers that differ."""
+    """Return the command-line options that set each number in which `wanted` differs from `before`."""
     differing = (one for one in _NUMBERS if one.text(wanted) != one.text(before))
     return [word for one in differing for word in (one.option, one.text(wanted).replace(" ", ""))]
 
