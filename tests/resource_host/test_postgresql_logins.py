@@ -38,7 +38,7 @@ from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import QueryFailed, Session
 from quorate.resources.postgresql.tls import METHODS, Login, Proof, password_check
 from quorate.sdk.memory import MemoryContext
-from quorate.sdk.replicated_type import Replica
+from quorate.sdk.replicated_type import Promotion, Replica
 
 pytestmark = pytest.mark.root
 
@@ -285,7 +285,15 @@ async def test_replicas_change_from_the_former_password_without_a_lost_commit(
         assert isinstance(context, MemoryContext)
         await replica.open()
         context.resource_id, context.secrets = "db", {"replication_password": "chosen"}
-    await replicas.promote(1, 1, 2)
+    first.promotion = Promotion(1, ("n2",), 1)
+    async with asyncio.TaskGroup() as tasks:
+        online = tasks.create_task(first.online())
+        await second.stand_by(at(1))
+        # The primary accepts certificates until it has found the password. A standby that was so quick logs in again
+        # when its resource host asks it.
+        while not online.done():
+            await second.position()
+            assert await second.fits()
     writers = Writers(1)
     writers.start(1)
 
@@ -293,7 +301,7 @@ async def test_replicas_change_from_the_former_password_without_a_lost_commit(
         return "127.0.0.1 still log in with replication_password" in first.problem()
 
     async def is_over() -> bool:
-        return "sslmode='verify-ca'" in await ask(2, "SHOW primary_conninfo")
+        return "sslmode='verify-ca'" in await ask(2, "SHOW primary_conninfo") and not first.problem()
 
     old_node = f"{ROLE} password={password}"
     session = await Session.open(f"host=127.0.0.1 port={PORT} {old_node} replication=true")

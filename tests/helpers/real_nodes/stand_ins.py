@@ -62,10 +62,9 @@ def make(folder: Path) -> Path:
         # All other modules are the real ones.
         "quorate/__init__.py": "import pkgutil\n__path__ = pkgutil.extend_path(__path__, __name__)\n",
         "quorate/node/__init__.py": "",
-        "quorate/node/sentinel.py": WAIT,
-        "quorate/node/service.py": WAIT,
-        "quorate/host/__init__.py": "",
-        "quorate/host/__main__.py": WAIT,
+        "quorate/node/sentinel/sentinel.py": WAIT,
+        "quorate/node/service/service.py": WAIT,
+        "quorate/resource_host.py": WAIT,
     }
     for path, text in programs.items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
