@@ -135,11 +135,11 @@ async def test_reason_says_that_the_connection_was_refused(scheme: str) -> None:
     [
         ("http://127.0.0.256/", "the check has a wrong form"),
         ("http://xn--/", "the check has a wrong form"),
-        ("command:/bin/true", "integer division or modulo by zero"),
+        ("command:/bin/true", "division by zero"),
     ],
 )
 async def test_every_error_of_a_check_is_a_failure_with_a_reason(check: str, reason: str) -> None:
-    world = World(answer_call=lambda *_: (1 // 0, False))
+    world = World(answer_call=lambda *_: (int(1 / 0), False))
     assert await try_health_check(with_check(check), MemoryProcesses(world)) == reason
 
 

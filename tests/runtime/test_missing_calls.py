@@ -7,7 +7,9 @@ import sys
 
 WITHOUT_THE_CALLS = """
 import _signal, os
-del os.pidfd_open, os.memfd_create, os.P_PIDFD, _signal.pidfd_send_signal
+for name in ("pidfd_open", "memfd_create", "P_PIDFD"):
+    vars(os).pop(name, None)  # this Python itself may lack it
+vars(_signal).pop("pidfd_send_signal", None)
 import quorate, signal, subprocess
 child = subprocess.Popen(["sleep", "30"])
 handle = os.pidfd_open(child.pid)

@@ -384,9 +384,12 @@ async def test_consequences_follow_the_cluster_while_a_dialog_is_open(window: Wi
     await window.world.assign("second", 2)
     await window.open("/nodes/node2")
     await page.locator("a[href$='/drain']").first.click()
-    await expect(dialog.get_by_role("row", name="web")).to_have_count(0)
+    await expect(dialog.get_by_role("rowheader")).to_have_text(["second"])
     await window.world.assign("web", 2, 2)
     await window.world.report_desired_states("web")
+    await expect(dialog.get_by_role("row", name="web")).to_contain_text("(new)")
+    await window.world.assign("second", 1, 2)  # a later change leaves the mark, which perhaps nobody has seen yet
+    await expect(dialog.get_by_role("rowheader")).to_have_text(["web"])
     await expect(dialog.get_by_role("row", name="web")).to_contain_text("(new)")
     await expect(dialog.locator("button.main")).to_be_enabled()
 

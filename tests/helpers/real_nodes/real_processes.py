@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import selectors
-import signal
 import socket
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 from quorate.adapters.process.proc import state_of
@@ -58,13 +58,10 @@ def priority_of(pid: int) -> tuple[int, int]:
 
 
 @contextmanager
-def forked(*argv: str, session: bool = True) -> Iterator[int]:
+def forked(*argv: str) -> Iterator[int]:
     """Run a program in its own session. Kill and reap it at the end."""
-    pid = os.posix_spawn(argv[0], argv, dict(os.environ), setsid=session)
-    try:
-        yield pid
-    finally:
-        with suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
-        with suppress(ChildProcessError):
-            os.waitpid(pid, 0)
+    with subprocess.Popen(argv, start_new_session=True) as child:
+        try:
+            yield child.pid
+        finally:
+            child.kill()

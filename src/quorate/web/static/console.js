@@ -262,11 +262,16 @@ function textsOf(dialog) {
   return consequences(dialog).map(row => row.textContent.replace(NEW, ""));
 }
 
-/** Mark the consequences that are not among the former ones. Return true if they are not the same as before. */
-function markNew(dialog, former) {
-  const fresh = consequences(dialog).filter(row => !former.includes(row.textContent));
-  for (const row of fresh) row.lastElementChild === null ? row.append(NEW) : row.lastElementChild.append(NEW);
-  return fresh.length > 0 || consequences(dialog).length !== former.length;
+/** Return the consequences that have no mark. A mark stays, because nobody knows whether it was seen. */
+function knownTexts(dialog) {
+  return consequences(dialog).map(row => row.textContent).filter(text => !text.endsWith(NEW));
+}
+
+/** Mark the consequences that are not among the known ones. */
+function markNew(dialog, known) {
+  for (const row of consequences(dialog)) {
+    if (!known.includes(row.textContent)) (row.lastElementChild ?? row).append(NEW);
+  }
 }
 
 /** Work out the consequences again, because the cluster has changed while a dialog is open. */
@@ -277,10 +282,11 @@ async function lookAgain() {
   const answer = await ask(addressOf(form), { method: "POST", body: new URLSearchParams([...new FormData(form), ["do", "look"]]) });
   const fresh = new DOMParser().parseFromString(await answer.text(), "text/html").querySelector("dialog");
   if (fresh === null || number !== asking || !dialog.isConnected || fieldNames(dialog) !== fieldNames(fresh)) return;
-  const former = textsOf(dialog);
+  const former = textsOf(dialog).join("\n");
+  markNew(fresh, knownTexts(dialog));
   replaceLive(dialog, fresh);
   const button = dialog.querySelector("button.main");
-  if (!markNew(dialog, former) || button.disabled) return;
+  if (textsOf(dialog).join("\n") === former || button.disabled) return;
   button.disabled = true; // somebody may be pressing it, and has not seen the new consequences
   setTimeout(() => { button.disabled = false; }, PAUSE_MS);
 }
