@@ -257,6 +257,9 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
     await promote(first, 1)
     older = await first._server.state()
     assert older is not None
+    *command, code = older.library()
+    without_mark = (*command, code.replace("secured:1", ""))  # no data of release 2 have this mark
+    await first._server.send(*without_mark)
     for replica in (second, third):
         await replica.rebuild(at(1))
         await replica.offline()
@@ -267,8 +270,7 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
     try:
         async with older_server(third, "--replicaof", at(1).address, str(PORT)):
             async with older_server(first):
-                *command, code = older.library()
-                await ask(1, *command, code.replace("secured:1", ""))
+                await ask(1, *without_mark)  # the stop has written the mark again
                 await arrives(1, 3)
                 await second.stand_by(at(1))
                 await arrives(1, 2, second)
