@@ -103,9 +103,8 @@ def _micromamba(prefix: Path, *words: str) -> str:
     return run("micromamba", "create", "--yes", "--quiet", "--prefix", prefix, *options, *words)
 
 
-def conda_environment(prefix: Path, final_prefix: str) -> list[dict[str, Any]]:
+def conda_environment(prefix: Path, final_prefix: str, locked: list[dict[str, str]]) -> list[dict[str, Any]]:
     """Install the locked packages of conda-forge as they must be in `final_prefix`. Return their records."""
-    locked = lock()["conda"]
     specs = (f"{one['name']}={one['version']}={one['build']}" for one in locked)
     _micromamba(prefix, "--relocate-prefix", final_prefix, "--always-copy", "--no-pyc", *specs)
     records = [json.loads(path.read_text()) for path in sorted(prefix.glob("conda-meta/*.json"))]
@@ -114,7 +113,14 @@ def conda_environment(prefix: Path, final_prefix: str) -> list[dict[str, Any]]:
     return records
 
 
-def _packages(suite: str) -> list[dict[str, str]]:
+def newest_of_conda(*wanted: str) -> list[dict[str, str]]:
+    """Return the lock for these packages of conda-forge, and for all that they need."""
+    plan = _micromamba(CACHE / "plan", "--dry-run", "--json", *wanted)
+    packages = sorted(json.loads(plan)["actions"]["LINK"], key=lambda one: one["name"])
+    return [{key: one[key] for key in ("name", "version", "build", "sha256")} for one in packages]
+
+
+def debian_packages(suite: str) -> list[dict[str, str]]:
     """Return the packages of a suite of Debian."""
     architecture = run("dpkg", "--print-architecture").strip()
     text = lzma.decompress(_download(f"dists/{suite}/main/binary-{architecture}/Packages.xz")).decode()
@@ -123,12 +129,10 @@ def _packages(suite: str) -> list[dict[str, str]]:
 
 def renew() -> dict[str, object]:
     """Return the lock for the newest inputs."""
-    plan = _micromamba(CACHE / "plan", "--dry-run", "--json", *WANTED)
-    packages = sorted(json.loads(plan)["actions"]["LINK"], key=lambda one: one["name"])
-    listed = _packages(SUITE)
+    listed = debian_packages(SUITE)
     etcd = next(one for one in listed if one["Package"] == "etcd-server")
     by_size = [
-        one for suite in (listed, _packages("stable")) for one in sorted(suite, key=lambda one: -int(one["Size"]))
+        one for suite in (listed, debian_packages("stable")) for one in sorted(suite, key=lambda one: -int(one["Size"]))
     ]
     smallest = {one.get("Source", one["Package"]).split()[0]: one for one in by_size}
     # Each package of a source has its licences. They rarely change, and the files of the stable suite stay longer.
@@ -137,7 +141,7 @@ def renew() -> dict[str, object]:
         for name, version in re.findall(r"(\S+) \(= (\S+)\)", etcd["Static-Built-Using"])
     ]
     return {
-        "conda": [{key: one[key] for key in ("name", "version", "build", "sha256")} for one in packages],
+        "conda": newest_of_conda(*WANTED),
         "etcd": {"version": etcd["Version"], "file": etcd["Filename"], "sha256": etcd["SHA256"]},
         "modules_of_etcd": modules,
     }

@@ -70,7 +70,7 @@ def copy_python(program: Path, library: Path, folder: Path) -> None:
 
 def add_conda(folder: Path, prefix: Path) -> list[Component]:
     """Add Python and libpq of conda-forge, and only those libraries which they load."""
-    records = inputs.conda_environment(prefix, FINAL)
+    records = inputs.conda_environment(prefix, FINAL, inputs.lock()["conda"])
     (library,) = (one for one in prefix.glob("lib/python3.*") if not one.is_symlink() and (one / "os.py").exists())
     copy_python(prefix / "bin/python", library, folder)
     shutil.copy(prefix / "lib/libpq.so.5", folder / "lib")

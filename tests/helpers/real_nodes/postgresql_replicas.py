@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from real_nodes.hosted_processes import hosted_processes
-from servers.postgresql_programs import PROGRAMS
+from servers.postgresql_programs import PROGRAM_FOLDER, PROGRAMS
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
@@ -30,6 +30,7 @@ LIMIT_S: Final = 60.0
 def postgresql(node: int, folder: Path, **properties: PropertyValue) -> Postgresql:
     given: dict[str, PropertyValue] = {
         "data_folder": str(folder / f"n{node}"),
+        "program_folder": PROGRAM_FOLDER,
         "port": PORT,
         "listen_addresses": [f"127.0.0.{node}"],
         "access": ["host all all 127.0.0.0/8 trust"],

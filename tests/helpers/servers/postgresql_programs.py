@@ -1,14 +1,34 @@
-"""The PostgreSQL that a new database gets on this machine."""
+"""The PostgreSQL that the tests use: that of this machine, or the major version in QUORATE_TEST_POSTGRESQL."""
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
+from functools import cache
+from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
-from quorate.resources.postgresql.programs import _version_in, find_programs
+from quorate.resources.postgresql.programs import NoPrograms, _version_in, find_programs
 
 DEFAULTS: Final = msgspec.convert({one.name: one.default for one in MANIFEST.properties}, Settings)
-PROGRAMS: Final = find_programs(DEFAULTS, "")
+INSTALLER: Final = Path(__file__).parents[3] / "packaging/postgresql.py"
+
+
+@cache
+def programs_of(version: str) -> Path:
+    """Return the folder with the programs of a major version. Install them if this machine lacks them."""
+    try:
+        return find_programs(DEFAULTS, version)
+    except NoPrograms:
+        return Path(subprocess.check_output([sys.executable, INSTALLER, version], text=True, timeout=600).strip())
+
+
+_CHOSEN: Final = os.environ.get("QUORATE_TEST_POSTGRESQL", "")
+PROGRAMS: Final = programs_of(_CHOSEN) if _CHOSEN else find_programs(DEFAULTS, "")
 VERSION: Final = _version_in(PROGRAMS)
+PROGRAM_FOLDER: Final = str(PROGRAMS) if _CHOSEN else ""
+"""The value of the property `program_folder` with which a new database gets this version."""
