@@ -6,6 +6,7 @@ storage. The storage is the port's twin, of both kinds: its lock ends with its h
 
 from __future__ import annotations
 
+import dataclasses
 import random
 from collections.abc import Coroutine
 from typing import Any, TypeVar
@@ -13,6 +14,7 @@ from typing import Any, TypeVar
 import pytest
 from twins.quorum_storage_memory import MemoryControl, MemoryStorage
 
+from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.quorum.storage_claims import (
     ARBITRATION_LIMIT_S,
@@ -24,6 +26,7 @@ from quorate.core.quorum.storage_claims import (
     StartMember,
     StorageControl,
     TakeControl,
+    hears_active_node,
     keep_control_s,
     wanted_mode,
 )
@@ -275,6 +278,13 @@ def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node
     assert mode(lease_held=True, may_run=False) == "stay"
     assert mode(lease_held=True, leaving=True) == "release"
     assert mode(lease_held=True, here=False) == "release"
+
+
+def test_suspended_nodes_do_not_wait_for_each_other_to_claim_the_storage() -> None:
+    """If only the storage votes, its loss suspends all nodes. Nobody claimed it again until their suspension ended."""
+    active = Heard(Peer(2, "2.a"), epoch=1, up=True, acting=False, silent=False)
+    assert hears_active_node([active])
+    assert not hears_active_node([dataclasses.replace(active, suspended=True)])
 
 
 def test_node_reads_the_quorum_storage_again_after_a_refused_claim() -> None:

@@ -21,6 +21,7 @@ from quorate.core.quorum.storage_claims import (
     StartMember,
     StorageControl,
     TakeControl,
+    hears_active_node,
     wanted_mode,
 )
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Progress, StorageLost
@@ -152,7 +153,7 @@ class SimStorageProcess:
         if loop is None:
             return  # without a service, the last order stays in force
         report = loop.sentinel_report
-        if report is None or any(heard.up and not heard.silent for heard in report.heard):
+        if report is None or hears_active_node(report.heard):
             self._alone_since = machine.clock()
         keeping.mode = wanted_mode(
             here=True,

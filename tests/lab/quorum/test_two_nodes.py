@@ -169,7 +169,7 @@ def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -
     two.until("nothing runs, though both nodes do", lambda: two.answering() == "", 30.0)
     for node in (1, 2):
         two.lab.storage(node, present=True)
-    two.until("the group is at home", lambda: two.answering() == "node1", 60.0)
+    two.until("the group is at home before its suspension ends", lambda: two.answering() == "node1", 40.0)
     two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout", "50")
 
 

@@ -13,9 +13,10 @@ up control if its lease has ended, or if it gets no lease within the arbitration
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from typing import Final, Literal
 
+from quorate.core.authority.messages import Heard
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue
 
@@ -228,6 +229,11 @@ class StorageControl:
         return TakeControl(still)
 
 
+def hears_active_node(heard: Iterable[Heard]) -> bool:
+    """Return True if another node has a lease. A suspended node may itself be waiting for the storage's vote."""
+    return any(one.up and not one.silent and not one.suspended for one in heard)
+
+
 def wanted_mode(
     *, here: bool, leaving: bool, lease_held: bool, may_run: bool, alone_for_s: float, timings: Timings
 ) -> ControlMode:
@@ -235,7 +241,7 @@ def wanted_mode(
 
     - `here`: the cluster has a quorum storage
     - `may_run`: this node votes, or only the quorum resource votes
-    - `alone_for_s`: for how many seconds this node has heard no node that is up
+    - `alone_for_s`: for how many seconds this node has heard no active node
 
     A starting node first looks for nodes that are up, and takes control only if it finds none (CF-01). A node that is
     up claims a quorum storage that no node controls any more.

@@ -18,7 +18,7 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.core.authority.timings import PROFILES
-from quorate.core.quorum.storage_claims import ControlMode, wanted_mode
+from quorate.core.quorum.storage_claims import ControlMode, hears_active_node, wanted_mode
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import NodeSpec
@@ -198,7 +198,7 @@ class QuorumResourceTask:
         context, spec = self._context, self._context.quorum_spec
         now = boot_time_s()
         report = context.report
-        if report is None or any(heard.up and not heard.silent for heard in report.heard):
+        if report is None or hears_active_node(report.heard):
             self._alone_since = now
         has_storage = spec.kind in {"directory", "block_device"}
         if not has_storage and self._running is None:
