@@ -115,10 +115,10 @@ async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas)
 async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     await replicas.start(2)
-    await ask(1, "SET synchronous_commit = local; ALTER ROLE quorate_replication CONNECTION LIMIT 0")
+    await ask(1, "SET synchronous_commit = local; ALTER ROLE quorate_replication NOLOGIN")
     await second.seal()
     await second.stand_by(at(1))
-    assert "too many connections" in second.problem()
+    assert "not permitted to log in" in second.problem()
 
     await first.terminate()
     await second.terminate()

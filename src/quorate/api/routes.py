@@ -56,6 +56,7 @@ from quorate.control.groups import (
     maintenance,
     move,
     move_resource,
+    replicas,
     resource,
     restart,
 )
@@ -304,6 +305,10 @@ _SINGLE_ROUTES: Final = (
         "/v1/groups/{name}/restart",
         change_by(restart.restart_group, restart.restarted(wait.group_online), steady=True),
         "ignore_locked",
+    ),
+    _operator_route("/v1/groups/{name}/restart-replica", change_by(replicas.restart_replica, replicas.replica_is_back)),
+    _administrator_route(
+        "POST", "/v1/groups/{name}/rebuild-replica", change_by(replicas.rebuild_replica, replicas.replica_is_back)
     ),
     _operator_route("/v1/groups/{name}/move", group_handlers.move_group, "ignore_locked"),
     _operator_route(

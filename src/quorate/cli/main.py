@@ -40,6 +40,7 @@ SECTIONS = {
 MORE = {
     "Set-up": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network", "interface"),
     "Configuration": ("properties", "set", "export", "diff", "apply", "import", "type", "group-set", "fault-domain"),
+    "Databases": ("replica",),
     "What happened": ("incident", "history", "events", "availability", "operation", "support-bundle"),
     "What would happen": ("what-if", "forecast", "lab"),
 }

@@ -35,6 +35,12 @@ def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
     return parts / size if parts % size else parts // size
 
 
+def size_text(size_bytes: int) -> str:
+    """Return a measured size, rounded for people, such as `1.5 GiB`."""
+    name, size = next((one for one in _SIZES.items() if size_bytes >= one[1]), ("bytes", 1))
+    return f"{size_bytes / size:.{int(size_bytes < 10 * size)}f}".removesuffix(".0") + f" {name}"
+
+
 def amount_text(amount: float, unit: str) -> str:
     """Return an amount in the largest unit that keeps it exact, such as `1 h` for 3,600,000 ms."""
     scale = _scale(unit)

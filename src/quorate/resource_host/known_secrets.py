@@ -66,7 +66,9 @@ class KnownSecrets:
             case channel.LogRecord():
                 return replace(report, text=self.mask_of(report.resource_id).hide(report.text))
             case channel.ReplicaReport():
-                return replace(report, problem=self.mask_of(report.resource_id).hide(report.problem))
+                hide = self.mask_of(report.resource_id).hide
+                details = replace(report.details, stall=hide(report.details.stall))
+                return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():
                 return replace(report, detail=self.mask_of(report.resource_id).hide(report.detail))
             case channel.ControlAnswer() | channel.RequestToCluster():

@@ -29,6 +29,12 @@ class MoveRequest(Value, frozen=True, kw_only=True):
     """
 
 
+class ReplicaChoice(Value, frozen=True, kw_only=True):
+    """Names the node whose replica restarts, or gets a new copy."""
+
+    node: str
+
+
 class MaintenanceRequest(Value, frozen=True, kw_only=True):
     """The request to begin or end the maintenance of an object.
 

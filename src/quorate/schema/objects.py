@@ -12,7 +12,7 @@ from quorate.model.base import Value
 from quorate.model.problems import Problem
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import ReplicaRole
+from quorate.model.resources.replication import Lag, ReplicaRole
 from quorate.model.resources.workload import GroupState, ShownResourceState
 from quorate.model.topology import InterfaceState, NetworkState
 
@@ -199,6 +199,12 @@ class ReplicaView(Value, frozen=True, kw_only=True):
 
     node: str
     role: ReplicaRole
+    lag: Lag | None = None
+    """How far the replica is behind the primary, up to 5 s ago. None for the primary, and if that is not known."""
+    detail: str = ""
+    """Why the replica is stalled, or how far its new copy is."""
+    pending: tuple[str, ...] = ()
+    """The changes that the replica uses only after a restart."""
 
 
 class ReplicationView(Value, frozen=True, kw_only=True):

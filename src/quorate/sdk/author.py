@@ -3,6 +3,7 @@
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.replication import Lag, ReplicaDetails
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.sdk.authority import Authority, Credentials, NoCredentials
 from quorate.sdk.facilities import (
@@ -52,6 +53,7 @@ __all__ = (
     "FacilityError",
     "HeldProcess",
     "HoldRefused",
+    "Lag",
     "Manifest",
     "MissingForNow",
     "MountFailed",
@@ -69,6 +71,7 @@ __all__ = (
     "PropertyForm",
     "PropertyKind",
     "Replica",
+    "ReplicaDetails",
     "ReplicaPosition",
     "ReplicatedType",
     "Reservations",

@@ -26,6 +26,7 @@ from collections.abc import Mapping
 
 import msgspec
 
+from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
 
@@ -157,11 +158,23 @@ class ReplicatedType(ResourceType):
         """
         return ""
 
+    def details(self) -> ReplicaDetails:
+        """Return the lag, the progress and the pending changes of this replica. Use only what earlier calls have found.
+
+        The host asks every second, also during `rebuild`.
+        """
+        return NO_DETAILS
+
+    async def stop_standby(self) -> None:
+        """Stop a replica that stands by, because a person wants a restart or a new copy. It must stay stopped."""
+        await self.terminate()
+
     @abstractmethod
     async def rebuild(self, primary: Replica) -> None:
         """Replace the data of this replica by those of `primary`, and stand by.
 
-        Copy only the differences if that is possible. That can take hours: report new progress now and then. If
-        `rebuild` is interrupted, the replica has no usable copy, also after a restart of the node. Never replace data
-        with another identity, which may be the only copy of another database: raise `CannotComeOnlineHere`.
+        Copy only the differences if that is possible. That can take hours: report new progress now and then. If the
+        primary changes, the host cancels `rebuild`, and calls `terminate`. After an interruption, the replica has no
+        usable copy, also after a restart of the node. Never replace data with another identity, which may be the only
+        copy of another database: raise `CannotComeOnlineHere`.
         """

@@ -24,6 +24,7 @@ import msgspec
 
 from quorate.model.base import DECODING_ERRORS
 from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.model.secret import Secret
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
@@ -193,6 +194,8 @@ class ReplicaStep(_Message, frozen=True, tag="replica_step"):
     copies: int = 0
     order: int = 0
     """A number by which the service recognises that `acknowledge` was carried out."""
+    request: ReplicaRequest | None = None
+    """The request of a person that comes before `follow`. The host carries out each request once."""
 
 
 class Offline(_Message, frozen=True, tag="offline"):
@@ -322,6 +325,9 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
     is_not_followed: bool = False
     """True if the last start as primary has failed, because its members did not follow."""
+    details: ReplicaDetails = NO_DETAILS
+    request: str = ""
+    """The id of the last request for which the replica has restarted, or has begun a new copy."""
 
 
 class ControlAnswer(_Message, frozen=True, tag="control_answer"):

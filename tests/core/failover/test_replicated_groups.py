@@ -291,7 +291,7 @@ def test_loss_cannot_be_accepted_if_no_replica_is_missing() -> None:
 def roles(cluster: ReplicatedCluster) -> tuple[str, ...]:
     found = describe_replicas(cluster.view, "g")
     assert found is not None
-    return (found.acknowledged, *(role for _, role in found.roles))
+    return (found.acknowledged, *(one.role for one in found.replicas))
 
 
 def test_replicas_are_not_complete_while_changes_can_be_on_the_primary_alone() -> None:

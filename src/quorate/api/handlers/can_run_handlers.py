@@ -8,13 +8,17 @@ from typing import Any, Final
 
 from quorate.api.call import Call
 from quorate.control.execution.executor import TemporarilyRefused
+from quorate.control.groups.tried_values import tried_values, value_problems
 from quorate.control.queries import can_run as checks
+from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
+from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.units import unit_of
+from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
@@ -23,6 +27,8 @@ FIRST_ANSWER_LIMIT_S: Final = 2.0
 """The longest wait for the first answer, in seconds. A busy machine needs a second to start the process for it."""
 OTHERS_LIMIT_S: Final = 1.0
 """So many seconds after the first answer, nobody waits for the other nodes any more."""
+TRIALS: Final = 3
+"""So often a node is asked to try new properties, if it does not answer in time."""
 
 
 async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
@@ -33,6 +39,29 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
     context, request = call.context, call.body
     await in_thread(context.types.why_unusable, request.type)  # reads the type again
     question, asked = checks.question_about(context, request)
+    return checks.show_checks(context, request, question, await _ask_nodes(call, question, asked))
+
+
+async def objections_to_values(
+    call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], present: ResourceSpec | None
+) -> list[Problem]:
+    """Let all possible owners try the properties of a new or changed resource, if its type can do that."""
+    view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
+    if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, present)) is None:
+        return []
+    question = NodeQuestion(type=manifest.name, properties=values)
+    owners = possible_nodes(view, present) if present is not None else sorted(view.nodes)
+    answers: dict[int, NodeAnswer | None] = dict.fromkeys(owners)
+    for _ in range(TRIALS):
+        silent = [view.nodes[node].record for node in owners if answers[node] is None and node in view.authority.up()]
+        answers |= await _ask_nodes(call, question, silent)
+    return value_problems(view, manifest, answers, is_new=present is None)
+
+
+async def _ask_nodes(
+    call: Call[Any], question: NodeQuestion, asked: Sequence[NodeSpec]
+) -> dict[int, NodeAnswer | None]:
+    context = call.context
 
     async def ask(node: NodeSpec) -> NodeAnswer | None:
         if node.node == context.node:
@@ -43,8 +72,7 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
         except Damaged:
             return None
 
-    answers = await _answers_in_time({node.node: ask(node) for node in asked})
-    return checks.show_checks(context, request, question, answers)
+    return await _answers_in_time({node.node: ask(node) for node in asked})
 
 
 async def objections_of_nodes(

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quorate.api.call import Call, Command, NoInput
-from quorate.api.handlers.can_run_handlers import objections_of_nodes
+from quorate.api.handlers.can_run_handlers import objections_of_nodes, objections_to_values
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
 from quorate.control.configuration.commands import FileInput
@@ -14,6 +14,7 @@ from quorate.control.configuration.present import present_configuration, secret_
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused
+from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import ReadContext, as_of, copy_context, not_formed, run_in_thread
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -79,7 +80,12 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
         ):
             if name in objections:
                 new = CanRunRequest(type=entry.type, possible_owners=entry.possible_owners)
-                objections[name] = await objections_of_nodes(call, new, objections[name])
+                present = find_resource(view, name, [])
+                values = {**dict.fromkeys(present.properties if present is not None else ()), **entry.properties}
+                objections[name] = [
+                    *await objections_of_nodes(call, new, objections[name]),
+                    *await objections_to_values(call, entry.type, values, present),
+                ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
     given = FileInput(wanted, not content.problems, call.body.secrets, objections, absent)

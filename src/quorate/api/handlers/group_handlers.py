@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from quorate.api.call import Call, NoInput, always_met, one_change
-from quorate.api.handlers.can_run_handlers import objections_of_nodes
+from quorate.api.handlers.can_run_handlers import objections_of_nodes, objections_to_values
 from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
@@ -139,6 +139,7 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
             resource_definition.objections_of_type, types, new.name, new.type, new.properties, None, new.secrets
         )
         objections = await objections_of_nodes(call, question_about(new), objections)
+        objections = [*objections, *await objections_to_values(call, new.type, new.properties, None)]
     return await call.run_change(
         lambda view, change_context: resource_definition.create_resource(
             view, new, change_context, objections=objections
@@ -157,6 +158,7 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
             resource_definition.objections_of_type,
             *(call.context.types, present.name, present.type, call.body.properties, present, call.body.secrets),
         )
+        objections += await objections_to_values(call, present.type, call.body.properties, present)
     check_before = check_id_of(present) if present is not None else ""
     answer = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
@@ -177,6 +179,8 @@ async def set_properties(call: Call[SetPropertiesRequest]) -> ChangeResponse:
     objections = dict[str, list[Problem]]()
     if not call.flag("ignore_agent"):
         objections = await in_thread(several.objections_of_types, call.context.view, call.context.types, call.body)
+        for name, spec, given in several.changed_resources(call.context.view, call.context.types, call.body):
+            objections[name] = [*objections.get(name, ()), *await objections_to_values(call, spec.type, given, spec)]
     return await call.run_change(
         lambda view, change_context: several.set_properties(view, call.body, change_context, objections=objections)
     )

@@ -173,9 +173,7 @@ def _say_next(session: Session, name: str, address: str, *, is_started: bool) ->
 def _login_command(database: ResourceView) -> str:
     """Return the command with which root becomes the administrator of a PostgreSQL database, who has no password."""
     from quorate.model.resources.resource_type import complete_properties
-    from quorate.resources.postgresql.configuration import SOCKET_FOLDER
-    from quorate.resources.postgresql.folders import RUN_FOLDER
     from quorate.resources.postgresql.manifest import MANIFEST
 
     values = complete_properties(MANIFEST, database.properties)
-    return f"sudo -u {values['user']} psql -h {RUN_FOLDER / database.id / SOCKET_FOLDER} -p {values['port']} postgres"
+    return f"sudo -u {values['user']} psql -p {values['port']} postgres"

@@ -76,7 +76,9 @@ def objections_of_type(
     if manifest is None:
         return []
     manifest = manifest.with_secrets((*secrets, *(present.secrets if present is not None else ())))
-    values = _merged(manifest, present.properties if present is not None else {}, read_properties(manifest, given))
+    values = merged_properties(
+        manifest, present.properties if present is not None else {}, read_properties(manifest, given)
+    )
     secrets_left = present is not None and not present.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
         return []  # the type must not see wrong values, and cannot judge values without their secrets
@@ -202,7 +204,7 @@ def change_resource(
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}
         given = {name: value for name, value in request.properties.items() if name not in removed}
-        properties = _merged(manifest, spec.properties, given)
+        properties = merged_properties(manifest, spec.properties, given)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
         problems += check_properties(manifest, properties, sealed=kept, common=_COMMON_NAMES)
         properties = {name: value for name, value in properties.items() if name not in secrets}
@@ -347,9 +349,10 @@ def _set(secrets: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     return {name: value for name, value in secrets.items() if value not in (None, "", [])}
 
 
-def _merged(
+def merged_properties(
     manifest: Manifest, present: Mapping[str, PropertyValue], given: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
+    """Return the present properties with the given ones. A given None brings back the default."""
     merged = dict(present)
     for name, value in given.items():
         definition = manifest.find(name)

@@ -26,6 +26,7 @@ from quorate.model.common_properties import RESOURCE, find_common
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
+from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.changes import PropertyChange
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import ResourceChange
@@ -47,11 +48,21 @@ def objections_of_types(
 
     This can take seconds, so run it in a thread.
     """
-    found = {}
+    return {
+        name: resource_writing.objections_of_type(types, spec.name, spec.type, given, spec)
+        for name, spec, given in changed_resources(view, types, request)
+    }
+
+
+def changed_resources(
+    view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
+) -> list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]:
+    """Return each resource that gets private properties: its name in the request, the resource, and the properties."""
+    found = list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]()
     for one in request.objects:
         spec = find_resource(view, one.name, []) if one.kind == "resource" else None
         if spec is not None and (given := _resource(view, one, types).properties):
-            found[one.name] = resource_writing.objections_of_type(types, spec.name, spec.type, given, spec)
+            found.append((one.name, spec, given))
     return found
 
 

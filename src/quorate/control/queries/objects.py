@@ -252,7 +252,10 @@ def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
     found = describe_replicas(view, group)
     if found is None:
         return None
-    replicas = tuple(ReplicaView(node=node, role=role) for node, role in found.roles)
+    replicas = tuple(
+        ReplicaView(node=one.node, role=one.role, lag=one.lag, detail=one.detail, pending=one.pending)
+        for one in found.replicas
+    )
     return ReplicationView(resource=found.resource, acknowledged=found.acknowledged, replicas=replicas)
 
 

@@ -45,7 +45,7 @@ from quorate.core.explain.remedies import (
     steps_to_restore_majority,
     steps_to_survive_voter_loss,
 )
-from quorate.core.explain.replicas import copying_nodes, failing_replicas
+from quorate.core.explain.replicas import copying_nodes, failing_replicas, pending_changes, stalled_replicas
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.member_timings import can_spare, outdated_members
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
@@ -187,19 +187,25 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
 
 
 def _replica_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning for each replica that has a lasting problem."""
-    specs = [view.resources[resource].record for resource in sorted(view.replicas.keys() & view.resources.keys())]
-    return [
-        warning(
-            "replica_fails",
-            where=f"resource.{view.resource_name(spec)}",
-            resource=view.resource_name(spec),
-            node=node_name(view, node),
-            why=why,
-        )
-        for spec in specs
-        for node, why in failing_replicas(view, spec)
-    ]
+    """Return a warning for each replica that is stalled or has a lasting problem, and for changes that wait."""
+    found = list[Problem]()
+    for resource in sorted(view.replicas.keys() & view.resources.keys()):
+        spec = view.resources[resource].record
+        name, group = view.resource_name(spec), view.groups[spec.group].record.name
+        where, stalled = f"resource.{name}", dict(stalled_replicas(view, spec))
+        for number, why in failing_replicas(view, spec):
+            node = node_name(view, number)
+            if number in stalled:
+                found.append(warning("replica_stalled", where=where, resource=name, group=group, node=node, why=why))
+            else:
+                found.append(warning("replica_fails", where=where, resource=name, node=node, why=why))
+        if pending := pending_changes(view, spec):
+            nodes = listed([node_name(view, node) for node in pending])
+            changes = listed(sorted({change for one in pending.values() for change in one}))
+            found.append(
+                warning("restart_pending", where=where, resource=name, group=group, nodes=nodes, changes=changes)
+            )
+    return found
 
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:

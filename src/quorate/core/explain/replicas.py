@@ -11,8 +11,21 @@ from quorate.core.failover.replica_answers import present_facts, replica_answers
 from quorate.core.placement.replicas import has_replica, replica_obstacle
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
-from quorate.model.resources.replication import AGENT_TYPES, ReplicaRole, ReplicationRecord, Setting
+from quorate.model.resources.replication import AGENT_TYPES, NO_DETAILS, Lag, ReplicaRole, ReplicationRecord, Setting
 from quorate.model.resources.workload import Assignment, ResourceSpec
+
+
+class DescribedReplica(LocalValue, kw_only=True):
+    """The replica on one node."""
+
+    node: str
+    role: ReplicaRole
+    lag: Lag | None
+    """None for the primary, and if the primary does not know it."""
+    detail: str
+    """Why the replica is stalled, or how far its copy is."""
+    pending: tuple[str, ...]
+    """The changes that wait for a restart of the replica."""
 
 
 class DescribedReplicas(LocalValue, kw_only=True):
@@ -21,8 +34,8 @@ class DescribedReplicas(LocalValue, kw_only=True):
     resource: str
     acknowledged: str
     """Says which nodes have a change before it is acknowledged."""
-    roles: tuple[tuple[str, ReplicaRole], ...]
-    """The name of each node that can have a replica, and the role of its replica."""
+    replicas: tuple[DescribedReplica, ...]
+    """One entry for each node that can have a replica."""
 
 
 def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None:
@@ -33,17 +46,62 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
         return None
     now = known.record
     nodes = [node for node in sorted(view.nodes) if has_replica(view, spec, node)]
+    facts, stalls = present_facts(view, spec.id), dict(stalled_replicas(view, spec))
+    lags = facts[now.owner].details.lags if now.owner in facts and primary_runs(view, spec) else {}
+
+    def describe(node: int) -> DescribedReplica:
+        name, details = node_name(view, node), facts[node].details if node in facts else NO_DETAILS
+        role = _role(view, spec, now, record.record, node)
+        return DescribedReplica(
+            node=name,
+            role="stalled" if node in stalls and role != "incomplete" else role,
+            lag=lags.get(name) if role not in {"primary", "incomplete"} else None,
+            detail=stalls.get(node, details.progress),
+            pending=details.pending,
+        )
+
     return DescribedReplicas(
         resource=spec.name,
         acknowledged=_acknowledged(view, spec, now, record.record.durability[-1].setting),
-        roles=tuple((node_name(view, node), _role(view, spec, now, record.record, node)) for node in nodes),
+        replicas=tuple(map(describe, nodes)),
     )
 
 
 def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
-    """Return each node whose replica of a resource has a lasting problem, with this problem."""
+    """Return each node whose replica of a resource has a lasting problem or is stalled, with the reason."""
+    facts, stalls = sorted(present_facts(view, spec.id).items()), dict(stalled_replicas(view, spec))
+    problems = ((node, fact.problem or stalls.get(node, "")) for node, fact in facts)
+    return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
+
+
+def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
+    """Return each node whose replica makes no progress although the primary runs, with the reason."""
+    known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
+    if known is None or assignment is None or not primary_runs(view, spec):
+        return ()
+    return tuple(
+        (node, fact.problem or fact.details.stall)
+        for node, fact in sorted(present_facts(view, spec.id).items())
+        if node != assignment.record.owner and has_replica(view, spec, node)
+        if fact.details.stall or (fact.problem and not known.record.relies_on(node))
+    )
+
+
+def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[str, ...]]:
+    """Return the changes that wait for a restart, for each node that has any."""
     facts = sorted(present_facts(view, spec.id).items())
-    return tuple((node, fact.problem) for node, fact in facts if fact.problem and has_replica(view, spec, node))
+    return {
+        node: fact.details.pending for node, fact in facts if fact.details.pending and has_replica(view, spec, node)
+    }
+
+
+def primary_runs(view: ClusterView, spec: ResourceSpec) -> bool:
+    """Return True if a replicated resource is online, and its group is not moving."""
+    known = view.assignments.get(spec.group)
+    if known is None or known.record.phase != "run" or not view.owner_is_up(known.record):
+        return False
+    fact = view.fact(known.record)
+    return fact is not None and spec.id in fact.resources and fact.resources[spec.id].state == "online"
 
 
 def copying_nodes(view: ClusterView, group: str) -> list[int]:

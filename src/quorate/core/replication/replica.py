@@ -6,7 +6,15 @@ from collections.abc import Mapping
 
 from quorate.core.replication.durability import InForce
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import Position, ReplicaFact, ReplicationRecord, Setting
+from quorate.model.resources.replication import (
+    NO_DETAILS,
+    Position,
+    ReplicaDetails,
+    ReplicaFact,
+    ReplicaRequest,
+    ReplicationRecord,
+    Setting,
+)
 from quorate.model.resources.workload import Assignment
 
 
@@ -34,6 +42,9 @@ class ReplicaState(LocalValue):
     """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
     is_not_followed: bool = False
     """True if the last start as primary has failed, because its members did not follow."""
+    details: ReplicaDetails = NO_DETAILS
+    request: str = ""
+    """The id of the last request of a person that the replica has carried out."""
 
 
 class Seal(LocalValue, kw_only=True):
@@ -47,6 +58,8 @@ class Follow(LocalValue, kw_only=True):
 
     primary: int
     number: int
+    request: ReplicaRequest | None = None
+    """With a request, the replica first stops. To get a new copy, it then says that it does not fit."""
 
 
 class NoteIncomplete(LocalValue, kw_only=True):

@@ -108,6 +108,36 @@ PROBLEMS: Final[Messages] = {
         remedy="name another node; if no node is named, the group moves to the best one",
         status=409,
     ),
+    "nothing_replicated": Message(
+        "group {group} has no database with replicas",
+        cause="No resource of the group is replicated, or its data have not been created yet.",
+        remedy="see the resources of the group: quorate group show {group!q}",
+    ),
+    "primary_not_running": Message(
+        "the database of group {group} has no running primary",
+        cause="A replica follows the primary and gets its copy from it. The group is stopped, has failed, or moves.",
+        remedy="see why: quorate explain group {group!q}",
+    ),
+    "node_without_replica": Message(
+        "{node!n} has no replica of the database in group {group}",
+        cause="The node is no possible owner, or the property standbys allows fewer replicas.",
+        remedy="see which nodes have one: quorate replica list {group!q}",
+    ),
+    "replica_is_primary": Message(
+        "{node!n} has the primary of group {group}",
+        cause="Clients use this server, and the other replicas follow it.",
+        remedy="move the primary first, which also restarts this server: quorate group move {group!q} --wait",
+    ),
+    "replica_not_there": Message(
+        "group {group} has no whole replica on {node} now",
+        cause="The node is down, or its replica is still getting a copy. It then starts with the present settings.",
+        remedy="wait until the replica is complete: quorate replica list {group!q}",
+    ),
+    "replica_not_back": Message(
+        "the replica on {node!n} does not follow the primary again; it is {state}",
+        cause="The replica has a problem, its node was lost, or the primary has changed meanwhile.",
+        remedy="correct the cause and repeat the command; see the replicas: quorate replica list {group!q}",
+    ),
     "nothing_to_cancel": Message(
         "group {group} is not moving",
         cause="The move has already ended, or nobody requested one.",

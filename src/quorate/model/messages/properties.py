@@ -204,6 +204,17 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the properties; if they name files on a shared disk, send the command on a node that has "
         "mounted this disk",
     ),
+    "nodes_refuse_values": Message(
+        "{type} cannot use these properties on {nodes}: {reason}",
+        cause="Each node tries new properties before they are stored. Otherwise the next start would fail there, "
+        "perhaps in a failover.",
+        remedy="correct the value, or put what it names on each node",
+    ),
+    "values_not_tried": Message(
+        "the new properties were not tried on {nodes}",
+        cause="These nodes are down, or have not answered in time.",
+        remedy="check later that their replicas work: quorate status",
+    ),
     "type_values_wrong": Message(
         "resource type {type} cannot use these properties: {reason}",
         cause="The values have the right kind, but not the form that the type needs.",

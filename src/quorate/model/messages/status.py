@@ -149,6 +149,17 @@ PROBLEMS: Final[Messages] = {
         "database lets the primary lose changes.",
         remedy="correct the cause; {node!n} checks again every second",
     ),
+    "replica_stalled": Message(
+        "the replica of resource {resource} on {node!n} makes no progress: {why}",
+        cause="The primary runs, but the replica does not get or apply its changes. A failover cannot use this "
+        "replica, or must wait for it.",
+        remedy="correct the cause, or give it a new copy: quorate replica rebuild {group!q} --node {node}",
+    ),
+    "restart_pending": Message(
+        "resource {resource} needs a restart on {nodes}, to use {changes}",
+        cause="A running database can load most settings, but not these. It goes on as before, also in a failover.",
+        remedy="restart the replicas, and then move the primary: quorate replica restart {group!q}",
+    ),
     "group_waits_for_restart": Message(
         "group {group} has failed{on:[ on NODE]}{why:[: REASON]}",
         cause="A resource of the group has failed. The delay before a restart grows if the resource fails again.",

@@ -11,6 +11,8 @@ PATH_SAFE: Final = "path_safe"
 """The code of the check that no ordinary user can change a path that root uses."""
 NOT_RUNNING: Final = "not_running"
 """The code of the check that the resource does not run on a node already. `quorate add` then starts it on no other."""
+VALUES_WORK: Final = "values_work"
+"""The code of the check that the program of the resource accepts its properties. See `Manifest.tries_values`."""
 
 
 class NodeCheck(Value, frozen=True, kw_only=True):

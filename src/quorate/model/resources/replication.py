@@ -23,12 +23,13 @@ AGENT_TYPES: Final = "ocf-replicated:"
 """
 
 
-ReplicaRole = Literal["primary", "complete", "catching_up", "incomplete", "answered", "silent", "node_down"]
+ReplicaRole = Literal["primary", "complete", "catching_up", "stalled", "incomplete", "answered", "silent", "node_down"]
 """The role of a replica:
 
 - *primary*: clients use it.
 - *complete*: it follows the primary, which relies on it.
 - *catching_up*: it has a whole copy, but the primary does not rely on it yet.
+- *stalled*: it has a whole copy, but makes no progress, although the primary runs.
 - *incomplete*: it has no whole copy. It gets one as soon as there is a primary.
 - *answered* and *silent*: the cluster is choosing a primary, and asks the replicas what they have.
 - *node_down*: its node is not up.
@@ -90,6 +91,40 @@ class AcceptedLoss(Value, frozen=True, kw_only=True):
     reason: str = ""
 
 
+class ReplicaRequest(Value, frozen=True, kw_only=True):
+    """The request of a person to restart one replica, or to give it a new copy."""
+
+    id: str
+    number: int
+    """The request holds only for the assignment with this number."""
+    rebuilds: bool = False
+
+
+class Lag(Value, frozen=True, kw_only=True):
+    """How far a replica is behind the primary."""
+
+    size_bytes: int = 0
+    """The size of the changes that the replica has not applied yet."""
+    age_s: int = 0
+    """The age of the oldest of these changes, by the clock of the primary."""
+
+
+class ReplicaDetails(Value, frozen=True, kw_only=True):
+    """What people want to know about a replica. The safety of the data does not depend on it."""
+
+    stall: str = ""
+    """Why the replica has made no progress for some time, although it should follow a primary. Empty if it has."""
+    pending: tuple[str, ...] = ()
+    """The names of the changed settings that the replica uses only after a restart."""
+    progress: str = ""
+    """How far a new copy is, such as `42 % of 12 GiB`. Empty if none is being made."""
+    lags: dict[str, Lag] = {}
+    """The lag of each replica that has followed this primary, by the name of its node."""
+
+
+NO_DETAILS: Final = ReplicaDetails()
+
+
 class ReplicaFact(Value, frozen=True, kw_only=True):
     """What a node reports about its replica."""
 
@@ -109,6 +144,9 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     """False while the replica does not know its position, for example after a start."""
     problem: str = ""
     """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
+    details: ReplicaDetails = NO_DETAILS
+    request: str = ""
+    """The id of the last `ReplicaRequest` for which the replica has restarted, or has begun a new copy."""
 
     @property
     def counts(self) -> bool:

@@ -102,6 +102,9 @@ class Manifest(Value, frozen=True, kw_only=True):
     uses an event handle for such reports. Resources of such a type get no looks-alive checks (behaviours 04 §7)."""
     restarts_after_embedded_failure: bool = True
     """False if a failure inside a resource must never stop it. Then `embedded_failure_action` cannot be *recover*."""
+    tries_values: bool = False
+    """True if every node must accept new properties before they are stored. `check_node` then returns a check with the
+    code `values_work`."""
     can_be_maintained: bool = True
     """True if failed health checks may be ignored during maintenance (behaviours 03 §14.2)."""
     can_be_suspended: bool = False

@@ -14,7 +14,7 @@ from quorate.model.base import Value
 from quorate.model.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.proofs import ProofLevel
-from quorate.model.resources.replication import AcceptableLoss, AcceptedLoss
+from quorate.model.resources.replication import AcceptableLoss, AcceptedLoss, ReplicaRequest
 from quorate.model.secret import Secret
 
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
@@ -231,6 +231,8 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     """If true, the newest request to bring the group online does not wait for dependencies or the start order."""
     accepted_loss: AcceptedLoss | None = None
     """The newest decision to go on without missing replicas."""
+    replica_requests: dict[int, ReplicaRequest] = {}
+    """The newest request to restart or rebuild a replica, by node."""
 
 
 class Reason(Value, frozen=True, kw_only=True):

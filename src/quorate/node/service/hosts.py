@@ -24,6 +24,7 @@ from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOff
 from quorate.core.program_locks import ProgramLocks
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
+from quorate.model.base import replace
 from quorate.model.resources.replication import ALONE, Setting
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import ServiceDecisions
@@ -192,8 +193,8 @@ class HostConnections:
                 connection.tell(order("create"))
             case Seal():
                 connection.tell(order("seal"))
-            case Follow(primary=primary):
-                connection.tell(order("follow", primary))
+            case Follow(primary=primary, request=request):
+                connection.tell(replace(order("follow", primary), request=request))
             case Rebuild(primary=primary):
                 connection.tell(order("rebuild", primary))
             case UseSetting(setting=setting):
@@ -217,6 +218,8 @@ class HostConnections:
             order=report.order,
             problem=report.problem,
             is_not_followed=report.is_not_followed,
+            details=report.details,
+            request=report.request,
             followers={numbers[name]: position for name, position in report.followers.items() if name in numbers},
         )
         self._decisions.replica_state(report.resource_id, state)

@@ -15,11 +15,13 @@ from typing import Final, Protocol
 
 from quorate.files.paths import make_folder, write_file
 from quorate.model.base import Value, decode, encode, replace
+from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicatedType
+from quorate.sdk.resource_type import ResourceFailed
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
 REPORT_INTERVAL_S: Final = 1.0
@@ -36,6 +38,8 @@ class Remembered(Value, frozen=True, kw_only=True):
     complete: bool = False
     data: str = ""
     """The identity of the data."""
+    request: str = ""
+    """The id of the last request of a person that was carried out."""
 
 
 class ReplicaHost(Protocol):
@@ -84,6 +88,8 @@ class HostedReplica:
         self._troubled_reports = 0
         """How many reports in a row have found a problem."""
         self._is_not_followed = False
+        self._stopped_for: ReplicaRequest | None = None
+        """The request of a person for which the replica was stopped, until the replica has carried it out."""
         self._task = start_supervised(f"replica {resource_id}", self._run)
 
     def take(self, step: ReplicaStep) -> None:
@@ -94,7 +100,7 @@ class HostedReplica:
     async def promote(self, promotion: Promotion, number: int, online: Callable[[], Awaitable[None]]) -> None:
         """Begin as primary under the assignment `number`. `online` is the function of the resource type."""
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
-        self._failures, self._problem = 0, ""
+        self._failures, self._problem, self._stopped_for = 0, "", None
         await self._remember(number=number)
         try:
             await online()
@@ -169,23 +175,63 @@ class HostedReplica:
                 position = await self._type.position()
                 await self._remember(complete=True, data=position.data if position else "")
             case "seal":
-                self.runs, self._follows = True, False
+                self.runs, self._follows, self._stopped_for = True, False, None
                 await self._type.seal()
                 await self._remember(number=step.number)
             case "follow":
                 await self._remember(number=step.number)
-                self.runs = self._follows = True
-                await self._type.stand_by(primary)
+                await self._follow(primary, step.request)
             case "rebuild":
-                await self._remember(number=step.number, complete=False, data="")
+                request, self._stopped_for = (
+                    self._stopped_for.id if self._stopped_for else self._remembered.request,
+                    None,
+                )
+                await self._remember(number=step.number, complete=False, data="", request=request)
                 self.runs = self._follows = True
-                await self._type.rebuild(primary)
+                await self._rebuild(primary)
                 position = await self._type.position()
                 await self._remember(number=step.number, complete=True, data=position.data if position else "")
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
                 self._setting, self._since = (step.members, step.copies), in_force.order
                 self._order = step.order
+
+    async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
+        """Follow the primary, unless a person wants a new copy. The replica then waits until nobody relies on it."""
+        self.runs = self._follows = True
+        if request is not None and request.id != self._remembered.request and request != self._stopped_for:
+            await self._type.stop_standby()
+            self._stopped_for = request
+        if not self._awaits_copy:
+            await self._type.stand_by(primary)
+            if self._stopped_for is not None:
+                await self._remember(request=self._stopped_for.id)
+                self._stopped_for = None
+
+    @property
+    def _awaits_copy(self) -> bool:
+        return self._stopped_for is not None and self._stopped_for.rebuilds
+
+    async def _rebuild(self, primary: Replica) -> None:
+        """Get a new copy, and report its progress. Give up if the primary changes: it may never answer again."""
+        copy = start_task(call_type(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception)
+        try:
+            while not (await asyncio.wait({copy}, timeout=REPORT_INTERVAL_S))[0]:
+                if self._step is not None and self._step.primary != primary.node:
+                    break
+                if self._last_report is not None:
+                    self._host.report_replica(replace(self._last_report, details=self._details()))
+        finally:
+            copy.cancel()
+            await asyncio.wait({copy})
+        if copy.cancelled():
+            await self._type.terminate()
+            raise ResourceFailed(f"the copy from {primary.node} was given up, because the primary has changed")
+        copy.result()
+
+    def _details(self) -> ReplicaDetails:
+        details = self._type.details()
+        return replace(details, stall=readable(details.stall), progress=readable(details.progress))
 
     async def _remember(self, **changes: object) -> None:
         """Change what is remembered, first on the disk. Changes keep their order, also if their caller is cancelled."""
@@ -221,10 +267,10 @@ class HostedReplica:
                 followers = dict(await self._calls.call("followers", self._type.followers))
             if self._changed.is_set():
                 return  # the next report follows at once
-            trouble = readable(self._type.problem())
+            trouble, details = readable(self._type.problem()), self._details()
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._host.replica_failed("position", problem)
-            position, fits, followers, trouble = None, True, {}, readable(problem)
+            position, fits, followers, trouble, details = None, True, {}, readable(problem), NO_DETAILS
         self._troubled_reports = self._troubled_reports + 1 if trouble else 0
         if position is not None and self._remembered.complete and position.data != self._remembered.data:
             await self._remember(data=position.data)
@@ -237,7 +283,7 @@ class HostedReplica:
             position=position.order if position else None,
             complete=self._remembered.complete and (position is not None or fits),
             has_data=has_data,
-            fits=fits,
+            fits=fits and not self._awaits_copy,
             members=self._setting[0],
             copies=self._setting[1],
             order=self._order,
@@ -245,5 +291,7 @@ class HostedReplica:
             followers=followers,
             problem=self._problem or (trouble if self._troubled_reports >= FAILURES_REPORTED else ""),
             is_not_followed=self._is_not_followed,
+            details=details,
+            request=self._remembered.request,
         )
         self._host.report_replica(self._last_report)

@@ -6,6 +6,7 @@ All nodes have the same files, except the one that says whom the replica follows
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -26,6 +27,8 @@ PostgreSQL counts a standby for commits by its name alone, and people like to na
 """
 _NAME_BYTES: Final = 63
 """PostgreSQL cuts the name of a session after this length."""
+SLOT_PREFIX: Final = "quorate_"
+"""The beginning of the name of a replica's slot on the primary."""
 
 SOCKET_FOLDER: Final = "socket"
 """The only folder beside these files in which the user of the server can create files."""
@@ -53,6 +56,8 @@ _DEFAULTS: Final = {
     "wal_sender_timeout": "5s",
 }
 """Settings that the administrator can replace."""
+_KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keepalives_count": "9"}
+"""Ends a copy whose source is silent for two minutes. By default, TCP waits two hours."""
 
 
 class ReplicationSetting(LocalValue, kw_only=True):
@@ -67,6 +72,10 @@ class ReplicationSetting(LocalValue, kw_only=True):
     uses_prefix: bool = True
     """False if `primary` runs with a release before 3, which counts a replica only under the name of its node."""
     admits_clients: bool = False
+    copies_slots: bool = False
+    """True if the replica has a slot on `primary`, and copies its logical slots."""
+    slots_of_members: tuple[str, ...] = ()
+    """The slots that must have a change before a subscriber gets it."""
 
 
 def standby_name(node: str) -> str:
@@ -82,19 +91,25 @@ def acknowledged_by(standbys: tuple[str, ...], copies: int) -> str:
     return f"ANY {copies} ({names})"
 
 
-def fingerprint(settings: Settings) -> str:
-    """Return a short text that differs if a server with these properties has another configuration."""
-    values = (settings.port, settings.listen_addresses, settings.access, settings.settings, settings.preload)
-    return hashlib.sha256(repr(values).encode()).hexdigest()[:16]
+def slot_name(node: str) -> str:
+    """Return the name of the slot that the replica of a node has on the primary. It may have only a-z, 0-9 and _."""
+    plain = re.sub(r"[^a-z0-9]", "_", node)[:40]
+    return SLOT_PREFIX + plain + (f"_{hashlib.sha256(node.encode()).hexdigest()[:8]}" if plain != node else "")
 
 
-def main_file(settings: Settings, folder: str) -> str:
+def fixed_values(settings: Settings, *, copies_slots: bool) -> dict[str, str]:
+    """Return the settings for the command line of the server. ALTER SYSTEM cannot replace them there."""
+    level = {"wal_level": "logical" if settings.logical_replication else "replica"}
+    return FIXED | level | ({"hot_standby_feedback": "on"} if copies_slots else {})
+
+
+def main_file(settings: Settings, folder: str, log_disk_bytes: int) -> str:
     """Return the text of the main configuration file. `folder` is the folder of all these files."""
     values = {
         **_DEFAULTS,
+        "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a forgotten slot must not fill it
         **settings.given,
-        **FIXED,
-        "quorate.properties": fingerprint(settings),
+        **fixed_values(settings, copies_slots=False),
         "quorate.name_prefix": NAME_PREFIX,
         "hba_file": f"{folder}/{ACCESS}",
         "ident_file": f"{folder}/{USER_NAMES}",
@@ -103,13 +118,22 @@ def main_file(settings: Settings, folder: str) -> str:
         "port": str(settings.port),
         "shared_preload_libraries": ", ".join(settings.preload),
     }
-    return "".join(f"{name} = {_quoted(value)}\n" for name, value in values.items()) + f"include '{REPLICATION}'\n"
+    return f"{setting_lines(values)}include '{REPLICATION}'\n"
+
+
+def setting_lines(values: Mapping[str, str]) -> str:
+    """Return settings as lines of a configuration file."""
+    return "".join(f"{name} = {_quoted(value)}\n" for name, value in values.items())
 
 
 def replication_file(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> str:
     """Return the text of the file with the settings that change while PostgreSQL runs."""
-    values = replication_values(setting, settings, folder, node)
-    return "".join(f"{name} = {_quoted(value)}\n" for name, value in zip(CHANGING, values, strict=True))
+    values = dict(zip(CHANGING, replication_values(setting, settings, folder, node), strict=True))
+    if setting.copies_slots and setting.primary is not None:
+        values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
+    if setting.slots_of_members:
+        values["synchronized_standby_slots"] = ", ".join(setting.slots_of_members)
+    return setting_lines(values)
 
 
 def replication_values(setting: ReplicationSetting, settings: Settings, folder: str, node: str) -> tuple[str, ...]:
@@ -129,13 +153,14 @@ def access_file(settings: Settings, proof: Proof, *, admits_clients: bool) -> st
         f"host replication,all {ROLE} all reject",  # `all` alone does not include replication
     ]
     if admits_clients:
-        lines += ["local all all peer", *settings.access]
+        lines += ["local all all peer", "local replication all peer", *settings.access]
     return "\n".join((*lines, ""))
 
 
 def user_names_file(settings: Settings) -> str:
     """Return the text of `pg_ident.conf`. The resource host runs as root, and logs in as administrator."""
-    return "".join(f"{OWN_NAMES} {user} {settings.user}\n" for user in sorted({"root", settings.user}))
+    own = (f"{OWN_NAMES} {user} {settings.user}" for user in sorted({"root", settings.user}))
+    return "".join(f"{line}\n" for line in (*own, *settings.ident))
 
 
 def password_file(password: str) -> str:
@@ -148,7 +173,7 @@ def connection(primary: Replica, login: Login, settings: Settings, folder: str, 
 
     Every user can see the arguments of a program. So give such a program no `password` here, but in PGPASSWORD.
     """
-    own = {"application_name": COPY_SESSION, **({"password": password} if password else {})}
+    own = {"application_name": COPY_SESSION, **_KEEPALIVE, **({"password": password} if password else {})}
     return _connection(_place(primary, settings, folder) | client_values(login, folder, CERTIFICATE) | own, SESSION)
 
 

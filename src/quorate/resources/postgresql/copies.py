@@ -4,26 +4,41 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Iterator
 from typing import Final
 
+from quorate.model.amounts import size_text
 from quorate.resources.existing_data import another_database
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, connection, fingerprint
+from quorate.resources.postgresql.configuration import MAIN, connection, slot_name
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
-from quorate.resources.postgresql.statements import AWAIT_PROMOTION, FINGERPRINT
+from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
+from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_PROGRESS, IS_PRIMARY, TABLESPACES
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.replicated_type import Replica
-from quorate.sdk.resource_type import Context, ResourceFailed
+from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 COPY_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 ASK_LIMIT_S: Final = 1.0
 """The longest wait for a primary. The cluster may want to seal this replica in the meantime."""
-EMPTY: Final = 'find "$1" -mindepth 1 -delete'
+FIRST_PAUSE_S: Final = 1.0
+LONGEST_PAUSE_S: Final = 300.0
+"""The pause after a failed copy doubles up to this time. Each copy costs the primary a checkpoint."""
+PROGRESS_S: Final = 2.0
+"""Seconds between two questions how far a copy is."""
+EMPTY: Final = 'for folder; do [ ! -e "$folder" ] || find "$folder/" -mindepth 1 -delete || exit; done'
+MAKE_TABLESPACES: Final = """data=$1; shift
+for folder; do
+    [ -d "$folder" ] || readlink "$data"/pg_tblspc/* | grep -qxF -- "$folder" || mkdir -p -m 700 "$folder" || exit
+done"""
+"""Creates the folders of new tablespaces. If the folder of a known one is missing, a disk is probably not mounted."""
 RECOVER: Final = '"$3" --single -D "$1" -c config_file="$2" postgres </dev/null'
 """Lets PostgreSQL read its log to the end, and write a checkpoint."""
 
@@ -34,6 +49,12 @@ class Copies:
     def __init__(self, context: Context, folders: Folders, server: Server, logins: Logins) -> None:
         self.refusal = ""
         """Why the primary has refused the last question. Empty if it has answered, or if it does not run."""
+        self.silence = ""
+        """Why the primary has not answered the last question, for whatever reason. Empty if it has answered."""
+        self.progress = ""
+        """What a running copy does, and how far it is."""
+        self._failed: tuple[Replica, ResourceProblem] | None = None
+        self._pause_s = self._next_s = 0.0
         self._context = context
         self._folders = folders
         self._server = server
@@ -43,26 +64,42 @@ class Copies:
 
     async def ask(self, primary: Replica) -> PrimaryState | None:
         """Ask a primary what it has. Return None if it does not answer, or if it does not become primary soon."""
+        slot = [create_slot(slot_name(self._context.node))] * self._server.copies_slots
         try:
-            rows = await self._ask(primary, AWAIT_PROMOTION, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
+            rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
         except QueryFailed as problem:
+            self.silence = f"it cannot reach the primary on {primary.node}: {problem}"
             is_refused = isinstance(problem, QueryRefused)
             self.refusal = (
                 f"this replica cannot log in to the primary on {primary.node}: {problem}" if is_refused else ""
             )
             return None
-        self.refusal = ""
+        self.refusal, self.silence = "", "" if rows else f"the server on {primary.node} is no primary"
         if (state := read_primary(rows)) is not None:
             self.knows_prefix = state.knows_prefix
         return state
 
-    async def has_other_properties(self, primary: Replica, wanted: Settings) -> bool:
-        """Return True if the primary answers at the wanted port, and runs with other properties than this replica."""
+    async def answers_at(self, primary: Replica, wanted: Settings) -> bool:
+        """Return True if the primary answers at the port in `wanted`."""
         try:
-            rows = await self._ask(primary, FINGERPRINT, limit_s=ASK_LIMIT_S, settings=wanted)
+            return bool(await self._ask(primary, IS_PRIMARY, limit_s=ASK_LIMIT_S, settings=wanted))
         except QueryFailed:
             return False
-        return bool(rows) and rows[0][0] != fingerprint(self._server.settings)
+
+    async def failover_slots(self, primary: Replica) -> list[str]:
+        """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
+        return [name for (name,) in await self._ask(primary, FAILOVER_SLOTS, limit_s=ASK_LIMIT_S)]
+
+    async def make_tablespaces(self, primary: Replica) -> None:
+        """Create the folders of the primary's new tablespaces. Without them, a standby ends. Raise ResourceFailed."""
+        with contextlib.suppress(QueryFailed):
+            folders = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
+            end = await self._server.run(
+                "/bin/sh", "-c", MAKE_TABLESPACES, "sh", self._server.settings.data_folder, *folders
+            )
+            if end.exit_code != 0:
+                user = self._server.settings.user
+                raise ResourceFailed(f"a tablespace needs an empty folder that belongs to {user} ({end.text})")
 
     async def _ask(
         self, primary: Replica, *statements: str, limit_s: float, settings: Settings | None = None
@@ -83,7 +120,7 @@ class Copies:
         for login in self._logins.possible:
             source = connection(primary, login, settings, str(self._folders.run), password=login.password)
             try:
-                session = await Session.open(source)
+                session = await Session.open(f"{source} replication=database")  # clients cannot use up such sessions
             except QueryRefused as refusal:
                 refusals.append(refusal)
             else:
@@ -91,28 +128,57 @@ class Copies:
                 return session
         raise refusals[0]
 
-    async def replace(self, primary: Replica) -> None:
-        """Replace the data by those of the primary. The server is stopped. Raise ResourceFailed.
+    async def check(self, primary: Replica) -> list[str]:
+        """Raise ResourceProblem if no copy is possible. That costs the primary nothing. Return its tablespaces."""
+        found = await self._folders.look(self._server.settings)
+        if found.usable or found.has_diverged:
+            await self._require_same_database(primary)
+        if await self.ask(primary) is None:  # the answer says under which name the copy must follow
+            raise ResourceFailed(self.refusal or self.silence)
+        try:
+            tablespaces = [folder for (folder,) in await self._ask(primary, TABLESPACES, limit_s=ASK_LIMIT_S)]
+        except QueryFailed as problem:
+            raise ResourceFailed(f"the primary does not answer: {problem}") from problem
+        await self._folders.replaceable(self._server.settings, tablespaces)
+        return tablespaces
+
+    @contextlib.contextmanager
+    def attempt(self, primary: Replica) -> Iterator[None]:
+        """Make one copy in this context. If the last one has failed a short time ago, raise its error again."""
+        if self._failed is None or self._failed[0] != primary:
+            self._pause_s = FIRST_PAUSE_S
+        elif running_time_s() < self._next_s:
+            raise self._failed[1].with_traceback(None)
+        try:
+            yield
+        except ResourceProblem as problem:
+            self._failed, self._next_s = (primary, problem), running_time_s() + self._pause_s
+            self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
+            raise
+        else:
+            self._failed = None
+        finally:
+            self.progress = ""
+
+    async def replace(self, primary: Replica, tablespaces: list[str]) -> None:
+        """Replace the data by those of the primary, after `check`. The server is stopped. Raise ResourceFailed.
 
         Afterwards, the data still count as incomplete.
         """
         found = await self._folders.look(self._server.settings)
-        if found.usable or found.has_diverged:
-            await self._require_same_database(primary)
-        try:
-            # pg_rewind finds a new generation only after the first checkpoint of the primary.
-            await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
-        except QueryFailed as problem:
-            raise ResourceFailed(f"the primary does not answer: {problem}") from problem
-        if await self.ask(primary) is None:  # the answer says under which name the copy must follow
-            raise ResourceFailed(self.refusal or f"{primary.node} does not answer as primary")
+        if found.usable:
+            try:
+                # pg_rewind finds a new generation only after the first checkpoint of the primary.
+                await self._ask(primary, "CHECKPOINT", limit_s=COPY_LIMIT_MS / 1000)
+            except QueryFailed as problem:
+                raise ResourceFailed(f"the primary does not answer: {problem}") from problem
         assert self._logins.accepted is not None
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
-        await self._folders.begin_copy(self._server.settings)
+        folders = await self._folders.begin_copy(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable copy"
         if reason:
             self._context.log(f"getting a full copy from {primary.node}: {reason}")
-            await self._copy(primary, source)
+            await self._copy(primary, source, folders)
 
     async def _require_same_database(self, primary: Replica) -> None:
         wanted, own = await self.ask(primary), await self._server.control_data()
@@ -148,23 +214,28 @@ class Copies:
         folder, file = self._server.settings.data_folder, str(self._folders.run / MAIN)
         return await self._run("reading the log", "/bin/sh", "-c", RECOVER, "sh", folder, file, self._server.program)
 
-    async def _copy(self, primary: Replica, source: str) -> None:
-        detail = f"copying all data of {primary.node}"
-        await self._run(detail, "/bin/sh", "-c", EMPTY, "sh", self._server.settings.data_folder)
-        words = (
-            "--pgdata",
-            self._server.settings.data_folder,
-            "--checkpoint",
-            "fast",
-            "--no-password",
-            "--dbname",
-            source,
-        )
-        end = await self._run(detail, "pg_basebackup", *words)
+    async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
+        detail, settings = f"copying all data of {primary.node}", self._server.settings
+        await self._run(detail, "/bin/sh", "-c", EMPTY, "sh", *folders)
+        log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
+        words = ("--pgdata", settings.data_folder, *log, "--checkpoint", "fast", "--no-password", "--dbname", source)
+        watch = start_task(self._watch_copy(primary, detail), "progress of a copy")
+        try:
+            end = await self._run(detail, "pg_basebackup", *words)
+        finally:
+            watch.cancel()
         if end.exit_code != 0:
             raise ResourceFailed(f"the data of {primary.node} cannot be copied: {end.text}")
 
+    async def _watch_copy(self, primary: Replica, detail: str) -> None:
+        while True:
+            await asyncio.sleep(PROGRESS_S)
+            with contextlib.suppress(QueryFailed):
+                for sent, total in await self._ask(primary, COPY_PROGRESS, limit_s=ASK_LIMIT_S):
+                    self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {size_text(int(total))}"
+
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
+        self.progress = detail
         # The programs cannot use the file with the password, because a sealed replica has none.
         environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
         step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_LIMIT_MS)

@@ -2,6 +2,7 @@
 
 The note lies beside the data folder. Programs that copy data remove all files in the data folder that they do not know.
 It contains the id of its resource: after this resource is deleted, somebody may restore a backup into the folder.
+It also lists the folders for the log and for tablespaces, because the links to them are missing in a part of a copy.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ import contextlib
 import os
 import pwd
 import shutil
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -19,7 +20,7 @@ from quorate.model.base import LocalValue
 from quorate.resources.postgresql.configuration import SOCKET_FOLDER
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
-from quorate.resources.postgresql.server import STANDBY_MARK
+from quorate.resources.postgresql.server import STANDBY_MARK, USUAL_SOCKETS
 from quorate.resources.postgresql.tls import files_of_administrator
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -58,8 +59,10 @@ class Folders:
         self.run = RUN_FOLDER / resource_id
         self.programs = Path("/nowhere")
         """The folder with the programs for the data that `look` has last found."""
+        self.version = ""
+        """The major version of these data. Empty if there are none."""
         self._found_for: tuple[str, str] | None = None
-        self._id = resource_id.encode()
+        self._id = resource_id
         self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S)
 
     async def look(self, settings: Settings) -> DataFolder:
@@ -69,6 +72,7 @@ class Folders:
             version, is_complete = data_version(settings), not _note(settings).exists()
             if (version, settings.program_folder) != self._found_for or not version:
                 self.programs, self._found_for = find_programs(settings, version), (version, settings.program_folder)
+            self.version = version
             mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARK, "standby.signal"))
             return DataFolder(
                 version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
@@ -95,7 +99,28 @@ class Folders:
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_note(settings))
 
     def _has_own_note(self, settings: Settings) -> bool:
-        return _note(settings).exists() and read_start(str(_note(settings)), 200) in {self._id, b""}
+        return _note(settings).exists() and _read_note(settings)[0] in {self._id, ""}
+
+    async def program_identity(self) -> tuple[int, int] | None:
+        """Return a value that changes when a package replaces the server's program."""
+
+        def work() -> tuple[int, int] | None:
+            with contextlib.suppress(OSError):
+                status = (self.programs / "postgres").stat()
+                return status.st_ino, status.st_mtime_ns
+            return None
+
+        return await self._run(work)
+
+    async def log_disk_bytes(self, settings: Settings) -> int:
+        """Return the size of the disk that has the log, or that will get it."""
+
+        def work() -> int:
+            wanted = Path(settings.wal_folder or settings.data_folder)
+            places = (Path(settings.data_folder, "pg_wal"), wanted, *wanted.parents)
+            return shutil.disk_usage(next(place for place in places if place.exists())).total
+
+        return await self._run(work)
 
     async def is_full(self, settings: Settings) -> bool:
         """Return True if the disk with the data or with the log has no room for the user of the server."""
@@ -120,15 +145,15 @@ class Folders:
         given = files_of_administrator(settings).get("ssl_ca_file", "")
         return await self._run(work) if given else 0
 
-    async def begin_copy(self, settings: Settings) -> None:
-        """Note on the disk that the data are not complete, and create the data folder if it does not exist.
+    async def replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
+        """Return the folders that a full copy must empty, besides the data folder. Change nothing.
 
-        Raise CannotComeOnlineHere if the folder has other files, because a copy would delete them.
+        Raise CannotComeOnlineHere if a folder that the copy needs has other files than those of this database.
         """
 
-        def work() -> None:
-            folder = Path(settings.data_folder)
-            if not self._has_own_note(settings) and folder.exists() and any(folder.iterdir()):
+        def work() -> tuple[str, ...]:
+            folder, has_note = Path(settings.data_folder), self._has_own_note(settings)
+            if not has_note and _entries(folder):
                 if not data_version(settings):
                     raise CannotComeOnlineHere(
                         f"{folder} has files that are no database; set data_folder to an empty folder"
@@ -138,15 +163,30 @@ class Folders:
                         f"a former resource did not finish its copy in {folder}; if you have put a whole database "
                         f"there since, rename the file {_note(settings)}; otherwise rename the folder"
                     )
+            own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_folders(settings)}
+            for place in (*filter(None, [settings.wal_folder]), *tablespaces):
+                if _entries(Path(place)) and os.path.realpath(place) not in own:
+                    raise CannotComeOnlineHere(f"the database needs {place}, which has other files; rename this folder")
+                own.add(os.path.realpath(place))
+            return tuple(sorted(own))
+
+        return await self._run(work)
+
+    async def begin_copy(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
+        """Note on the disk that the data are not complete, and create their folders. Return all folders of the copy.
+
+        Raise CannotComeOnlineHere if a folder has other files, because a copy would delete them.
+        """
+        others = await self.replaceable(settings, tablespaces)
+
+        def work() -> None:
             with locate_file(str(_note(settings)), make_folders=True) as location:
-                write_file(location.folder, location.name, self._id)
-                if not folder.exists():
-                    user = pwd.getpwnam(settings.user)
-                    os.mkdir(folder.name, 0o700, dir_fd=location.folder)
-                    os.chown(folder.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
-                    flush_folder(folder=location.folder)
+                write_file(location.folder, location.name, os.fsencode("\0".join((self._id, *others))))
+            for folder in filter(None, (settings.data_folder, settings.wal_folder)):
+                _make_folder_of(settings.user, Path(folder), 0o700)
 
         await self._run(work)
+        return settings.data_folder, *others
 
     async def end_copy(self, settings: Settings) -> None:
         """Remove the note that the data are not complete."""
@@ -168,6 +208,8 @@ class Folders:
                 with contextlib.suppress(FileExistsError):
                     os.mkdir(location.name, 0o755, dir_fd=location.folder)
                 os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
+            with contextlib.suppress(OSError):  # the package of PostgreSQL makes it, but not every package
+                _make_folder_of(settings.user, Path(USUAL_SOCKETS), 0o755)
             for name, text in files.items():
                 with locate_file(str(self.run / name)) as location:
                     write_file(location.folder, name, text.encode(), lasting=False)  # each start writes them again
@@ -176,8 +218,16 @@ class Folders:
         await self._run(work)
 
     async def remove(self) -> None:
-        """Remove the configuration files. The data stay."""
-        await self._run(lambda: shutil.rmtree(self.run, ignore_errors=True))
+        """Remove the configuration files, and the link to the socket. The data stay."""
+
+        def work() -> None:
+            shutil.rmtree(self.run, ignore_errors=True)
+            for link in Path(USUAL_SOCKETS).glob(".s.PGSQL.*"):
+                with contextlib.suppress(OSError):
+                    if link.readlink().is_relative_to(self.run):
+                        link.unlink()
+
+        await self._run(work)
 
     async def _run(self, work: Callable[[], T]) -> T:
         try:
@@ -194,6 +244,31 @@ def data_version(settings: Settings) -> str:
         return read_start(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
         return ""
+
+
+def _entries(folder: Path) -> list[Path]:
+    return list(folder.iterdir()) if folder.exists() else []
+
+
+def _linked_folders(settings: Settings) -> list[str]:
+    """Return the folders for the log and for tablespaces that the data use, unless another version uses them, too."""
+    data, own = Path(settings.data_folder), f"PG_{data_version(settings)}_"
+    tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
+    return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
+
+
+def _make_folder_of(user_name: str, folder: Path, mode: int) -> None:
+    if not folder.exists():
+        user = pwd.getpwnam(user_name)
+        with locate_file(str(folder), make_folders=True) as location:
+            os.mkdir(location.name, mode, dir_fd=location.folder)
+            os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.folder, follow_symlinks=False)
+            flush_folder(folder=location.folder)
+
+
+def _read_note(settings: Settings) -> list[str]:
+    """Return the id in the note, and then its folders."""
+    return os.fsdecode(read_start(str(_note(settings)), 1 << 20)).split("\0")
 
 
 def _note(settings: Settings) -> Path:

@@ -6,12 +6,16 @@ from typing import Final
 
 import msgspec
 
+from quorate.model.base import replace
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
+
+_AT_ONCE: Final = TakesEffect.AT_ONCE
+"""The type itself reloads such a property, or shows that it waits for a restart of each replica."""
 
 MANIFEST: Final = Manifest(
     name="postgresql",
@@ -20,6 +24,7 @@ MANIFEST: Final = Manifest(
     handle_kinds=("process",),
     can_be_suspended=True,
     is_replicated=True,
+    tries_values=True,
     restarts_after_embedded_failure=False,
     properties=(
         PropertyDefinition(
@@ -40,15 +45,43 @@ MANIFEST: Final = Manifest(
             default="",
             words="folder with the programs of PostgreSQL; by default, the version that the data need, or the "
             "newest one if there are no data yet",
+            takes_effect=_AT_ONCE,
+        ),
+        PropertyDefinition(
+            name="wal_folder",
+            holds_data=True,
+            kind=PropertyKind.STRING,
+            form=PropertyForm.PLAIN_PATH,
+            path_use=PathUse.ROOT_OPENS,
+            default="",
+            words="folder for the write-ahead log, if it should be on another disk than the data; a replica uses a "
+            "changed folder when it next gets a full copy",
+            takes_effect=_AT_ONCE,
+        ),
+        PropertyDefinition(
+            name="initdb_options",
+            kind=PropertyKind.STRINGS,
+            default=[],
+            example="--locale=de_DE.UTF-8",
+            words="additional options of initdb, with which a new database is created",
+            takes_effect=_AT_ONCE,
         ),
         TAKE_OVER,
         port_property(5432, "TCP port of the database, the same on all nodes"),
-        LISTEN_ADDRESSES,
+        replace(LISTEN_ADDRESSES, takes_effect=_AT_ONCE),
         PropertyDefinition(
             name="access",
             kind=PropertyKind.STRINGS,
             default=["host all all all scram-sha-256"],
             words="who may use the database, as lines of pg_hba.conf",
+            takes_effect=_AT_ONCE,
+        ),
+        PropertyDefinition(
+            name="ident",
+            kind=PropertyKind.STRINGS,
+            default=[],
+            words="which users of the system may log in as which users of the database, as lines of pg_ident.conf",
+            takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(
             name="settings",
@@ -57,6 +90,7 @@ MANIFEST: Final = Manifest(
             default=[],
             words="additional settings of PostgreSQL, each NAME=value",
             reserved_names=tuple(sorted(OWN_SETTINGS)),
+            takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(
             name="preload",
@@ -64,6 +98,14 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.WORD,
             default=[],
             words="extensions that PostgreSQL must load when it starts, such as pg_stat_statements",
+            takes_effect=_AT_ONCE,
+        ),
+        PropertyDefinition(
+            name="logical_replication",
+            kind=PropertyKind.BOOLEAN,
+            default=False,
+            words="true if subscribers or other programs read the changes through logical slots",
+            takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(
             name="user",
@@ -72,7 +114,17 @@ MANIFEST: Final = Manifest(
             default="postgres",
             words="user that runs PostgreSQL; the administrator of the database has the same name",
         ),
-        ms_property("stop_limit_ms", "longest time for a normal stop; after it, PostgreSQL is killed", default=30_000),
+        *(
+            replace(ms_property(name, words, default=30_000, minimum=minimum), takes_effect=_AT_ONCE)
+            for name, words, minimum in (
+                ("stop_limit_ms", "longest time for a normal stop; after it, PostgreSQL is killed", 0),
+                (
+                    "disk_timeout_ms",
+                    "longest time for a small write; after it, the primary's disk counts as hanging",
+                    1000,
+                ),
+            )
+        ),
     ),
 )
 
@@ -82,14 +134,19 @@ class Settings(msgspec.Struct, frozen=True):
 
     data_folder: str
     program_folder: str
+    wal_folder: str
+    initdb_options: list[str]
     take_over: bool
     port: int
     listen_addresses: list[str]
     access: list[str]
+    ident: list[str]
     settings: list[str]
     preload: list[str]
+    logical_replication: bool
     user: str
     stop_limit_ms: int
+    disk_timeout_ms: int
 
     @property
     def given(self) -> dict[str, str]:

@@ -9,10 +9,18 @@ from typing import Final
 from quorate.model.base import replace
 from quorate.resources.long_steps import report_waiting
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import NAME_PREFIX, acknowledged_by, standby_name
+from quorate.resources.postgresql.configuration import (
+    NAME_PREFIX,
+    ReplicationSetting,
+    acknowledged_by,
+    slot_name,
+    standby_name,
+)
 from quorate.resources.postgresql.former_password import FormerPassword
+from quorate.resources.postgresql.lag import Lags
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.setting import LoadedSetting
+from quorate.runtime.clock import running_time_s
 from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
 
@@ -41,6 +49,7 @@ class Members:
     def __init__(self, context: Context, server: Server, setting: LoadedSetting, former: FormerPassword) -> None:
         self.problem = ""
         """Says who has posed as a replica since the start of this primary. Empty if nobody was seen."""
+        self.lags = Lags()
         self._context, self._server, self._setting, self._former = context, server, setting, former
         self._names: tuple[str, ...] = ()
         self._copies = 0
@@ -50,12 +59,16 @@ class Members:
     async def admit_clients(self, names: tuple[str, ...], copies: int, end: int) -> None:
         """Let a new primary admit clients when `copies` of these nodes have the log up to `end`."""
         self._names, self._copies, self._unprotected_until = names, copies, 0
-        self.problem = ""
+        self.problem, self.lags = "", Lags()
         await self._wait_for(end)
-        wanted = acknowledged_by(self._standbys(names), copies)
-        await self._setting.load(replace(self._setting.current, acknowledged_by=wanted, admits_clients=True))
+        await self._setting.load(replace(self._wanted(), admits_clients=True))
         if wrong := await self._server.query(statements.WRONG_ACCESS):
             raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
+
+    def _wanted(self) -> ReplicationSetting:
+        slots = tuple(map(slot_name, self._names)) if self._server.copies_slots else ()
+        wanted = acknowledged_by(self._standbys(self._names), self._copies)
+        return replace(self._setting.current, acknowledged_by=wanted, slots_of_members=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
         """Return the names that count for these nodes. A replica from before release 3 has the name of its node."""
@@ -80,16 +93,15 @@ class Members:
     async def use(self, names: tuple[str, ...], copies: int) -> None:
         """Change who must have each change. Commits wait for a moment, until the former setting has surely ended."""
         self._names, self._copies = names, copies
-        wanted = acknowledged_by(self._standbys(names), copies)
-        if self._setting.is_used(replace(self._setting.current, acknowledged_by=wanted)):
+        if self._setting.is_used(self._wanted()):
             return
-        if wanted:
+        if copies:
             end = await self._setting.hold_back()
             if self._setting.was_overridden:
                 self._unprotected_until = max(self._unprotected_until, end)
-        await self._setting.load(replace(self._setting.current, acknowledged_by=wanted))
+        await self._setting.load(self._wanted())
         self._setting.was_overridden = False
-        if wanted:
+        if copies:
             await self._server.query(*statements.release_commits(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
@@ -101,6 +113,9 @@ class Members:
         await self._end_false_standbys()
         await self._setting.check()
         await self.use(self._names, self._copies)
+        places = await self._server.query(statements.APPLIED)
+        applied = {name.removeprefix(NAME_PREFIX): int(place) for _, name, place in places if name}
+        self.lags.note(int(places[0][0]), applied, running_time_s())
         rows = [
             (node, on_disk, end)
             for name, on_disk, end in await self._server.query(statements.FOLLOWERS)

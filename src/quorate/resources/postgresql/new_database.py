@@ -21,14 +21,13 @@ async def create_database(context: Context, folders: Folders, server: Server) ->
     if settings.take_over and not await folders.has_database(settings):
         raise nothing_to_take_over(settings.data_folder)
     was_interrupted = not (await folders.look(settings)).is_complete
-    await folders.begin_copy(settings)
+    places = await folders.begin_copy(settings)
     if was_interrupted:
-        await server.run("/bin/sh", "-c", EMPTY, "sh", settings.data_folder)
-    words = (
-        *("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--username", settings.user),
-        *("--wal-segsize", SEGMENT_MIB),
-    )
-    step = server.run("initdb", "--pgdata", settings.data_folder, *words, limit_ms=600_000)
+        await server.run("/bin/sh", "-c", EMPTY, "sh", *places)
+    usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", SEGMENT_MIB)
+    log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
+    fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)
+    step = server.run("initdb", *usual, *settings.initdb_options, *fixed, limit_ms=600_000)  # the last one counts
     end = await wait_with_progress(context, "creating the database", step)
     await server.kill()
     if end.exit_code != 0:

@@ -8,19 +8,18 @@ FIXED: Final = {
     "fsync": "on",
     "full_page_writes": "on",
     "hot_standby": "on",
-    "primary_slot_name": "",
     "recovery_min_apply_delay": "0",
     "recovery_target_timeline": "latest",
     "restart_after_crash": "off",  # `online` starts it again, and lets clients in when the members have everything
     "restore_command": "",  # an archive could bring changes to a sealed replica
     "synchronous_commit": "on",
-    "wal_level": "replica",
     "wal_log_hints": "on",  # pg_rewind needs it
 }
 """The settings that never change. They are on the command line of the server, so ALTER SYSTEM cannot replace them."""
 OWN_SETTINGS: Final = frozenset(FIXED) | {
     *("config_file", "data_directory", "external_pid_file", "hba_file", "ident_file", "listen_addresses", "port"),
     *("primary_conninfo", "shared_preload_libraries", "synchronous_standby_names"),
+    *("primary_slot_name", "sync_replication_slots", "synchronized_standby_slots", "wal_level"),
     *("recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"),
     *("include", "include_dir", "include_if_exists", "unix_socket_directories"),
     "promote_trigger_file",  # only version 15 knows it

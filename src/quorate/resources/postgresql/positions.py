@@ -17,7 +17,10 @@ STATE_QUERY: Final = """SELECT pg_is_in_recovery(),
 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END - '0/0',
 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0',
 EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'),
-EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"""
+(SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+(SELECT CASE WHEN wait_event = 'RecoveryWalStream' THEN 'idle' WHEN wait_event = 'RecoveryPause' THEN 'paused'
+    WHEN wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%' THEN 'blocked' END
+ FROM pg_stat_activity WHERE backend_type = 'startup')"""
 STANDBY_IDENTITY: Final = "IDENTIFY_SYSTEM"
 PRIMARY_IDENTITY: Final = """SELECT system_identifier,
 ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::integer FROM pg_control_system()"""
@@ -53,8 +56,15 @@ class LogState(LocalValue, kw_only=True):
     It can end in the middle of an entry."""
     waits: bool
     """True if a standby waits, because it found nothing more on its disk."""
-    streams: bool
-    """True if a standby receives changes."""
+    receiver: str
+    """The id of the process with which a standby receives changes. Empty if it receives none."""
+    replay: str
+    """`idle` if a standby waits for the primary, `blocked` if it waits for a reader, or `paused`. Otherwise empty."""
+
+    @property
+    def streams(self) -> bool:
+        """Return True if a standby receives changes."""
+        return bool(self.receiver)
 
     @property
     def position(self) -> ReplicaPosition:
@@ -64,7 +74,7 @@ class LogState(LocalValue, kw_only=True):
 
 def read_state(rows: list[Row]) -> LogState:
     """Read the answers to STATE_QUERY and to one of the questions for the identity."""
-    standby, newest, on_disk, waits, streams = rows[0]
+    standby, newest, on_disk, waits, receiver, replay = rows[0]
     data, generation, *_ = rows[1]
     return LogState(
         data=data,
@@ -73,7 +83,8 @@ def read_state(rows: list[Row]) -> LogState:
         newest=int(newest or 0),
         on_disk=int(on_disk) if on_disk else None,
         waits=waits == "t",
-        streams=streams == "t",
+        receiver=receiver,
+        replay=replay,
     )
 
 
@@ -85,6 +96,8 @@ class ControlData(LocalValue, kw_only=True):
     has_checkpoint: bool
     """False if the server has written no checkpoint yet in this generation."""
     was_standby: bool
+    is_shut_down: bool
+    """True if the server has written its last checkpoint, as primary or as standby."""
     ended_cleanly: bool
     """True if the server was a primary that was stopped cleanly. Then its last entry is known."""
     end: int
@@ -110,6 +123,7 @@ def read_control_data(output: str) -> ControlData:
         has_checkpoint=checkpoint >= newest,
         was_standby="recovery" in state and state != "in crash recovery",
         limits={name: int(values[label]) for name, label in LIMITS.items()},
+        is_shut_down=state.startswith("shut down"),
         ended_cleanly=state == "shut down",
         end=_end_of_last_entry(log_place(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
     )

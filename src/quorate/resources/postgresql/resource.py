@@ -1,7 +1,7 @@
 """The resource type PostgreSQL: one primary, which clients use, and replicas that follow it on other nodes.
 
-Clients can log in only while the resource is online. A server that stands by, and a new primary, admit only the
-replicas and this type. So no client sees a change that could still be lost, and a promotion has no sessions to end.
+A standby admits clients, which can only read. So a client with a list of hosts passes it, also while it follows nobody.
+A new primary admits no client until its members follow, so no client writes on top of changes that could still be lost.
 
 The number of a timeline is the generation of the cluster. Without that, two nodes that were promoted without knowing of
 each other would use the same timeline for different data.
@@ -16,13 +16,17 @@ from typing import ClassVar, Final
 
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql import statements
+from quorate.resources.postgresql.changes import Changes
 from quorate.resources.postgresql.copies import Copies
+from quorate.resources.postgresql.disk_check import DiskCheck
 from quorate.resources.postgresql.folders import Folders, data_version
 from quorate.resources.postgresql.full_disk import FullDisk
 from quorate.resources.postgresql.history import HistoryArchive, file_name
+from quorate.resources.postgresql.lag import Stall
 from quorate.resources.postgresql.log_end import ServerLog
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
@@ -33,7 +37,10 @@ from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, TELLS_TIMELINE, Server
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.setting import LoadedSetting
+from quorate.resources.postgresql.slots import Slots
+from quorate.resources.postgresql.trial import check_values
 from quorate.resources.program_checks import check_program
+from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
@@ -47,6 +54,8 @@ THOROUGH_LIMIT_S: Final = 3.0
 With seven waiting programs for each processor, a server needed at most 0.3 s.
 """
 INTERVAL_S: Final = 0.01
+SLOTS_S: Final = 10.0
+"""Seconds between two checks if a standby has copies of all logical slots."""
 BEFORE_PROMOTION: Final = f'cd "$1" && shift && rm -f {STANDBY_MARK} && for file; do touch "pg_wal/$file"; done'
 """Also creates the history files of unused timelines. PostgreSQL takes the first number that has no such file."""
 
@@ -58,7 +67,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check if this node has the user, and the version of PostgreSQL that its data need."""
+        """Check if this node has the user and the version of PostgreSQL that its data need, and try the settings."""
         settings = self.read_settings(Settings)
         try:
             programs = find_programs(settings, data_version(settings))
@@ -67,20 +76,28 @@ class Postgresql(ReplicatedType):
             return (
                 NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
             )
-        return check_program("program_folder", str(programs / "postgres"), settings.user)
+        server = programs / "postgres"
+        return *check_program("program_folder", str(server), settings.user), *await check_values(settings, server)
 
     @override
     async def open(self) -> None:
         """Prepare this instance. Nothing runs yet."""
         self._folders = Folders(self.context.resource_id)
         settings, folders = self.read_settings(Settings), self._folders
-        self._server = Server(self.context, settings, folders.run, self._on_end, lambda: folders.programs)
+        self._server = Server(
+            self.context, settings, folders.run, self._on_end, lambda: folders.programs, lambda: folders.version
+        )
         self._logins = Logins(self.context, self._server)
         self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
         self._members = Members(self.context, self._server, self._setting, self._logins.former)
         self._log = ServerLog(self._server)
         self._copies = Copies(self.context, self._folders, self._server, self._logins)
         self._disk = FullDisk(self.context, self._folders, self._server)
+        self._disk_check = DiskCheck(self.context, self._server)
+        self._changes = Changes(self._folders, self._server, self._setting)
+        self._slots = Slots(self.context, self._server)
+        self._stall = Stall(running_time_s())
+        self._slot_problem, self._slots_due_s = "", 0.0
         self._is_primary = self._stands_by = False
         """If the server works with a complete copy, as primary or as standby."""
         self._is_sealed = False
@@ -111,7 +128,7 @@ class Postgresql(ReplicatedType):
     async def create(self) -> None:
         """Create an empty database, or use the one that exists in the data folder."""
         await self.terminate()
-        settings = self._renew_settings()
+        settings = await self._renew_settings()
         if (await self._folders.look(settings)).has_diverged:  # a person has chosen these data
             await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARK}")
         if not (await self._folders.look(settings)).usable:
@@ -132,16 +149,24 @@ class Postgresql(ReplicatedType):
         """Get the differences from the primary, or a full copy, and follow it."""
         self._disk.end_leaving()
         await self.offline()
-        settings = self._renew_settings()
+        settings = await self._renew_settings()
         await self._setting.write()
-        await self._copies.replace(primary)
-        await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
-        await self._server.start(standby=True)
-        # The copied files are not from one moment. Only the log of the primary makes them one whole.
-        await wait_with_progress(self.context, "reading the log of the primary", self._become_whole(primary))
+        tablespaces = await self._copies.check(primary)
+        with self._copies.attempt(primary):
+            await self._copies.replace(primary, tablespaces)
+            await self._changes.look_at_programs(settings)  # the copy has brought its version
+            await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
+            await self._server.start(standby=True)
+            # The copied files are not from one moment. Only the log of the primary makes them one whole.
+            self._copies.progress = "reading the log of the primary"
+            await wait_with_progress(self.context, self._copies.progress, self._become_whole(primary))
         await self._folders.end_copy(settings)
         self._stands_by, self._is_sealed, self._sealed_at = True, False, None
+        self._begin_to_follow(primary)
+
+    def _begin_to_follow(self, primary: Replica | None) -> None:
         self._followed, self._fits, self._streams = primary, True, False
+        self._stall, self._slot_problem, self._slots_due_s = Stall(running_time_s()), "", 0.0
 
     async def _become_whole(self, primary: Replica) -> None:
         """Wait until a new copy answers. That can take long, and the cluster may replace its keys meanwhile."""
@@ -159,22 +184,32 @@ class Postgresql(ReplicatedType):
         """Run the server as standby, and let it follow the primary if the primary can continue its data."""
         if primary is not None:
             self._disk.end_leaving()
-        if not self._stands_by or self._setting.needs_restart(self.read_settings(Settings)):
+        if not self._stands_by or self._has_other_port:
             await self.offline()
         if not self._server.running:
             await self._start_standby()
         elif self._setting.current.primary != primary:
             await self.seal()  # only then it is certain which changes this replica has
-        self._followed, self._fits, self._streams = primary, True, False
+        self._begin_to_follow(primary)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(READY_LIMIT_S):
                 while not await self._follow():  # noqa: ASYNC110 - other machines decide when it ends
                     await asyncio.sleep(INTERVAL_S)
 
+    @property
+    def _has_other_port(self) -> bool:
+        """Return True if the server must restart before it works with others. All replicas need the same port."""
+        return self._server.settings.port != self.read_settings(Settings).port
+
+    @override
+    async def stop_standby(self) -> None:
+        """Stop the standby cleanly, so that its next start is quick."""
+        await self.offline()
+
     async def _start_standby(self) -> None:
         """Start the server so that it follows nobody."""
-        await self._folders.require_usable(self._renew_settings())
-        await self._setting.write()
+        await self._folders.require_usable(await self._renew_settings())
+        await self._setting.write(readers=True)
         await self._server.start(standby=True)
         self._stands_by, self._is_sealed, self._sealed_at = True, True, None
 
@@ -193,11 +228,13 @@ class Postgresql(ReplicatedType):
             self._fits = primary.can_continue(position)
             await self._setting.write_credentials()  # the primary has just accepted them
         source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
-        wanted = replace(self._setting.current, primary=source, login=login, admits_clients=source is not None)
-        wanted = replace(wanted, uses_prefix=self._copies.knows_prefix)
+        wanted = replace(self._setting.current, primary=source, login=login, admits_clients=self._fits)
+        wanted = replace(wanted, uses_prefix=self._copies.knows_prefix, copies_slots=self._server.copies_slots)
         if not self._setting.is_used(wanted):
             self._is_sealed, self._sealed_at = False, None
             try:
+                if source is not None and self._setting.current.primary is None:
+                    await self._slots.drop_left_over()
                 await self._setting.load(wanted)
             except QueryFailed:
                 return False
@@ -213,7 +250,7 @@ class Postgresql(ReplicatedType):
             if self._is_sealed:
                 return
             try:
-                await self._setting.load(replace(self._setting.current, primary=None, login=None, admits_clients=False))
+                await self._setting.load(replace(self._setting.current, primary=None, login=None))
                 await self._server.query(statements.END_RECEIVER)
             except QueryFailed:  # it still reads its log
                 await self._server.kill()
@@ -235,6 +272,10 @@ class Postgresql(ReplicatedType):
         is_current = self._streams and self._logins.is_final(self._setting.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have deleted what this replica needs, or the keys were replaced
+        elif self._followed is not None and self._server.copies_slots and running_time_s() >= self._slots_due_s:
+            self._slots_due_s = running_time_s() + SLOTS_S
+            with contextlib.suppress(QueryFailed):
+                self._slot_problem = await self._slots.missing_copies(await self._copies.failover_slots(self._followed))
         return self._fits
 
     # ---------------------------------------------------------------- position
@@ -258,6 +299,8 @@ class Postgresql(ReplicatedType):
             return (self._sealed_at or await self._standby_position()) if self._stands_by else None
         if self._stands_by:
             try:
+                if self._followed is not None:
+                    await self._copies.make_tablespaces(self._followed)
                 await self.stand_by(self._followed)
             except ResourceProblem as problem:
                 self._start_problem = f"the standby cannot be started again: {problem}"
@@ -267,24 +310,26 @@ class Postgresql(ReplicatedType):
         return self._sealed_at
 
     async def _reason_to_stop(self) -> str:
-        """Return why the running standby must start again, or an empty text.
-
-        A standby that works waits for the primary before it uses changed properties. So a wrong value does not end it.
-        """
+        """Return why the running standby must start again, or an empty text. Also let it use changed properties."""
         found = await self._folders.look(self._server.settings)
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
         wanted, primary = self.read_settings(Settings), self._followed
-        is_changed = self._setting.needs_restart(wanted)
-        if is_changed and primary is not None and await self._copies.has_other_properties(primary, wanted):
-            return "the primary uses changed properties"
-        if is_changed and self._log.refusal:
+        if self._has_other_port and primary is not None and await self._copies.answers_at(primary, wanted):
+            return "the primary uses another port"
+        if (
+            self._log.refusal
+            and not self._changes.problem
+            and (self._changes.pending or wanted != self._server.settings)
+        ):
             return "it does not answer, and its properties have changed"
         if self._sealed_at is None and await self._server.needs_higher_limits():
             return "its log needs higher limits, such as max_connections"
         with contextlib.suppress(QueryFailed):
             await self._setting.check()
             await self._setting.load_credentials()
+            if primary is not None:  # otherwise a failover may wait for this replica
+                await self._changes.step(wanted)
         return "ALTER SYSTEM has changed its replication settings" if self._setting.was_overridden else ""
 
     async def _stopped_position(self) -> ReplicaPosition | None:
@@ -298,6 +343,7 @@ class Postgresql(ReplicatedType):
         if state is None:
             return None
         self._streams, self._start_problem = state.streams, ""
+        self._stall.note(state, running_time_s())
         self._sealed_at = state.position if self._is_sealed else None
         return state.position
 
@@ -310,7 +356,7 @@ class Postgresql(ReplicatedType):
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
         await self._disk.before_start()
-        if not self._stands_by or self._setting.needs_restart(self.read_settings(Settings)):
+        if not self._stands_by or self._has_other_port:
             await self.offline()
         former = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
         try:
@@ -318,6 +364,7 @@ class Postgresql(ReplicatedType):
             if self._server.raised_limits:  # only a server that starts as primary can lower them
                 await self.offline()
                 end = await self._promote(promotion.generation, await self._start_as(promotion))
+            await self._changes.step(self.read_settings(Settings))
             await self._members.admit_clients(promotion.members, promotion.copies, end)
         except QueryFailed as problem:
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
@@ -335,7 +382,7 @@ class Postgresql(ReplicatedType):
 
         Return the generation of its data.
         """
-        await self._folders.require_usable(self._renew_settings())
+        await self._folders.require_usable(await self._renew_settings())
         control = await self._server.control_data()
         if control.position is not None and control.position.order < promotion.reached:
             raise older_copy(self._server)
@@ -365,7 +412,7 @@ class Postgresql(ReplicatedType):
         await self._setting.load_credentials()
         role = self._logins.begin_as_primary(generation)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas
-        return await self._setting.hold_back(statements.END_READERS, statements.promote(generation), *role)
+        return await self._setting.hold_back(statements.END_READERS, statements.promote(generation), *role, closes=True)
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
@@ -389,18 +436,37 @@ class Postgresql(ReplicatedType):
             weak = ", ".join(words for (words,) in await self._server.query(statements.WEAK_COMMITS))
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
-        self._primary_problem = weak and f"a failover can lose acknowledged commits, because {weak}"
-        try:
-            await self._setting.load_credentials()
-            self._primary_problem = self._primary_problem or await self._logins.problem()
-            await self._logins.step_as_primary()
-        except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
-            self._primary_problem = f"the certificates of the replicas cannot be renewed: {problem}"
-        try:
-            await self._history.step()
-        except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
-            self._primary_problem = f"the archive may lack history files that a restore needs: {problem}"
+        self._disk_check.step()
+        problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
+        for work, harm in (
+            (self._renew_logins, "the certificates of the replicas cannot be renewed"),
+            (self._history.step, "the archive may lack history files that a restore needs"),
+            (lambda: self._changes.step(self.read_settings(Settings)), "changed properties cannot be loaded"),
+            (self._slots.step_as_primary, "the slots cannot be checked"),
+        ):
+            try:
+                problems.append(await work() or "")
+            except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
+                problems.append(f"{harm}: {problem}")
+        self._primary_problem = "; ".join(filter(None, (*problems, self._changes.problem)))
         return {node: (self.promotion.generation, place) for node, place in followers.items()}
+
+    async def _renew_logins(self) -> str:
+        """Return what people must know about the logins to this primary."""
+        await self._setting.load_credentials()
+        problem = await self._logins.problem()
+        await self._logins.step_as_primary()
+        return problem
+
+    @override
+    def details(self) -> ReplicaDetails:
+        """Return the lags that a primary has measured, or the progress of a standby, and what waits for a restart."""
+        pending = self._changes.pending if self._server.running else ()
+        if self._is_primary:
+            return ReplicaDetails(pending=pending, lags=self._members.lags.of)
+        follows = self._stands_by and self._followed is not None and self._fits
+        stall = self._stall.reason(self._copies.silence, running_time_s()) if follows else ""
+        return ReplicaDetails(pending=pending, stall=stall, progress=self._copies.progress)
 
     @override
     def problem(self) -> str:
@@ -410,7 +476,8 @@ class Postgresql(ReplicatedType):
         if not self._stands_by:
             return ""
         is_refused = self._followed is not None and not self._streams
-        return self._log.refusal or self._start_problem or (self._copies.refusal if is_refused else "")
+        refusal = self._copies.refusal if is_refused else ""
+        return self._log.refusal or self._start_problem or refusal or self._changes.problem or self._slot_problem
 
     @override
     async def offline(self) -> None:
@@ -419,6 +486,7 @@ class Postgresql(ReplicatedType):
             with contextlib.suppress(QueryFailed):  # it makes the stop shorter, while clients can still work
                 await wait_with_progress(self.context, "writing to the disk", self._server.query("CHECKPOINT"))
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
+        self._disk_check.stop()
         if not await self._server.stop():
             self.context.log("PostgreSQL was killed, because it did not stop in time", level="warning")
 
@@ -426,12 +494,15 @@ class Postgresql(ReplicatedType):
     async def terminate(self) -> None:
         """Kill all processes of the server."""
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
+        self._disk_check.stop()
         await self._server.kill()
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the server accepts new clients, and its disk has room."""
-        accepts = self._server.running and await self._server.accepts_clients(QUICK_LIMIT_S)
+        """Return True if the server accepts new clients, and its disks work and have room."""
+        accepts = (
+            self._server.running and not self._disk_check.fault() and await self._server.accepts_clients(QUICK_LIMIT_S)
+        )
         return accepts and (await self._folders.look(self._server.settings)).usable and not await self._disk.check()
 
     @override
@@ -447,6 +518,7 @@ class Postgresql(ReplicatedType):
             counted = await self._server.query(statements.COUNTED_REPLICAS)
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not answer: {problem}") from problem
+        self._disk_check.react(has_successor=bool(counted))
         if await self._disk.check():
             self._disk.react(has_successor=bool(counted))
         return True
@@ -457,7 +529,7 @@ class Postgresql(ReplicatedType):
         else:
             self.context.log("the standby has ended, and will be started again", level="warning")
 
-    def _renew_settings(self) -> Settings:
+    async def _renew_settings(self) -> Settings:
         """Read the properties again. The server is stopped."""
-        self._server.settings, self._misses_data = self.read_settings(Settings), False
+        self._server.settings, self._misses_data = await self._changes.before_start(self.read_settings(Settings)), False
         return self._server.settings

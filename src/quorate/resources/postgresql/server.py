@@ -1,8 +1,8 @@
 """Runs one PostgreSQL server, and the programs that belong to it, in one sandbox.
 
-PostgreSQL writes its process id into the data folder, and does not start if another process has this id. In a new
-sandbox, other processes have the small numbers of the last one. So the file is removed if it names this resource, whose
-former server has certainly ended. A server that somebody else has started still prevents the start.
+PostgreSQL writes its process id into the data folder, and does not start if another process has this id. After a crash,
+that can be any process. So the file is removed if it names this resource, whose former server has certainly ended. A
+server that somebody else has started still prevents the start.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resources.long_steps import wait_with_progress, within
-from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, local_connection
+from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, fixed_values, local_connection
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import FIXED, OWN_SETTINGS
+from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_LIMIT
@@ -33,11 +33,16 @@ QUERY_LIMIT_S: Final = 20.0
 START_INTERVAL_S: Final = 0.005
 """The time between two attempts to reach a server that starts."""
 LONGEST_INTERVAL_S: Final = 0.5
+FIRST_WITH_SLOT_COPIES: Final = "17"
 
 STANDBY_MARK: Final = "quorate.standby"
 """A file in the data folder of a standby. The type removes it before a promotion, and PostgreSQL removes only its own
 file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
-START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5; shift 5
+USUAL_SOCKETS: Final = "/run/postgresql"
+"""The folder in which psql and other programs look for the socket, on Debian and on RHEL."""
+START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5 socket=.s.PGSQL.$6; shift 6
+usual={USUAL_SOCKETS}/$socket # a link needs no lock file, and never replaces the socket of another server
+if [ -L $usual ] || [ ! -e $usual ]; then ln -sfn "$own/{SOCKET_FOLDER}/$socket" $usual 2>/dev/null; fi
 cd "$data" || exit
 case $(sed -n 5p postmaster.pid 2>/dev/null)/ in "$own"/*) rm postmaster.pid; esac
 rm -f "$own"/{SOCKET_FOLDER}/.s.PGSQL.*.lock # it has a process id, too
@@ -66,6 +71,14 @@ those above its limit, and those that have connected during the stop.
 """
 SILENT_CLIENTS_S: Final = 0.5
 """How long a stop waits for such clients."""
+END_ARCHIVER: Final = """for title in $(grep -lszE '^postgres: (.*: )?archiver' /proc/[0-9]*/cmdline); do
+    process=${title%/*}
+    [ "$process/cwd" -ef "$1" ] && [ "$process/ns/pid" -ef /proc/self/ns/pid ] || continue
+    kill -TERM "-$(sed -n 's/^NSpid:.*\\s//p' "$process/status")"
+done"""
+"""Ends the archiver, together with its command. A server that stops would wait for it without a limit."""
+ARCHIVER_S: Final = 2.0
+"""How long a stop waits for the archiver, after the last checkpoint."""
 JOIN_AUTHORITIES: Final = 'cd "$1" && cat -- "$2" "$3" > "$4.new" && mv "$4.new" "$4"'
 READ_SETTINGS: Final = """server=$1 data=$2 file=$3; shift 3
 for name; do "$server" -D "$data" -c config_file="$file" -C "$name" 2>/dev/null || exit; done"""
@@ -102,14 +115,15 @@ class Server:
         folder: Path,
         on_end: Callable[[], None],
         programs: Callable[[], Path],
+        version: Callable[[], str],
     ) -> None:
         """`folder` has the configuration files, and the folder with the socket of the server.
 
-        `programs` returns the folder with the programs that can use the data.
+        `programs` returns the folder with the programs that can use the data, and `version` their major version.
         """
-        self._programs = programs
+        self._programs, self._version = programs, version
         self.settings = settings
-        """The properties with which the server runs. They are replaced only while it is stopped."""
+        """The properties with which the server runs."""
         self.raised_limits: Mapping[str, int] = {}
         """The settings that are higher than configured, because the server needed that to start as standby."""
         self._limits: Mapping[str, int] = {}
@@ -131,6 +145,11 @@ class Server:
         """Return the path of the server's program."""
         return str(self._programs() / "postgres")
 
+    @property
+    def copies_slots(self) -> bool:
+        """Return True if the replicas copy the logical slots of their primary."""
+        return self.settings.logical_replication and self._version() >= FIRST_WITH_SLOT_COPIES
+
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return at once. With `standby`, it changes nothing until it is promoted."""
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
@@ -140,8 +159,9 @@ class Server:
         server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
         copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
-        arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters)
-        values = {**FIXED, **server_values(settings, str(self._folder)), **self.raised_limits}
+        arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters, str(settings.port))
+        own = fixed_values(settings, copies_slots=self.copies_slots)
+        values = {**own, **server_values(settings, str(self._folder)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
         words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *fixed)
         self._ended.clear()
@@ -291,6 +311,7 @@ class Server:
         return True
 
     async def _wait_for_end(self) -> None:
+        waited_s = 0.0
         while not self._ended.is_set():
             try:
                 async with asyncio.timeout(SILENT_CLIENTS_S):
@@ -298,6 +319,10 @@ class Server:
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
                     await self.run("/bin/sh", "-c", END_SILENT_CLIENTS, "sh", f"{self._socket}.lock", self.program)
+                    if waited_s >= ARCHIVER_S:
+                        await self.run("/bin/sh", "-c", END_ARCHIVER, "sh", self.settings.data_folder)
+                    elif (await self.control_data()).is_shut_down:
+                        waited_s += SILENT_CLIENTS_S
 
     async def kill(self) -> None:
         """Kill the server, and all programs that were started here."""

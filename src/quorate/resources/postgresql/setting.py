@@ -24,7 +24,6 @@ from quorate.resources.postgresql.configuration import (
 )
 from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
-from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.resources.postgresql.statements import (
@@ -58,7 +57,6 @@ class LoadedSetting:
         self._folders = folders
         self._server = server
         self._logins = logins
-        self._main = ""
         self._loaded_logins: object = None
         """The value of `_logins_in_files` at the last moment when the server has read its files."""
         self._written: dict[str, str] = {}
@@ -68,17 +66,11 @@ class LoadedSetting:
         """Return True if the server certainly uses this setting."""
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
-    def needs_restart(self, settings: Settings) -> bool:
-        """Return True if the server must be started again before it uses these properties."""
-        return self._main != main_file(settings, str(self._folders.run))
-
-    async def write(self, primary: Replica | None = None, *, uses_prefix: bool = True) -> None:
+    async def write(self, primary: Replica | None = None, *, uses_prefix: bool = True, readers: bool = False) -> None:
         """Write all files for the next start. The server will acknowledge nothing.
 
-        If it follows a primary, it will admit clients, which can only read.
+        With `readers`, or if it follows a primary, it will admit clients. It must then start as standby.
         """
-        settings, folder = self._server.settings, str(self._folders.run)
-        self._main = main_file(settings, folder)
         await self._logins.renew()
         login = self._logins.accepted if primary else None
         self.current = ReplicationSetting(
@@ -86,12 +78,22 @@ class LoadedSetting:
             primary=primary,
             login=login,
             uses_prefix=uses_prefix,
-            admits_clients=primary is not None,
+            admits_clients=readers or primary is not None,
         )
         self._written = {}
         self._is_loaded, self.was_overridden = True, False  # by the start that follows
-        await self._write_changes({MAIN: self._main, USER_NAMES: user_names_file(settings)})
+        await self._write_properties()
         self._loaded_logins = await self._logins_in_files()
+
+    async def load_properties(self) -> None:
+        """Let the running server use changed properties. Raise QueryFailed and ResourceFailed."""
+        await self._write_properties()
+        await self.load(self.current)
+
+    async def _write_properties(self) -> None:
+        settings = self._server.settings
+        main = main_file(settings, str(self._folders.run), await self._folders.log_disk_bytes(settings))
+        await self._write_changes({MAIN: main, USER_NAMES: user_names_file(settings)})
 
     async def load(self, setting: ReplicationSetting) -> None:
         """Let the server use a setting. Raise QueryFailed, and ResourceFailed if the server does not load its files."""
@@ -147,12 +149,16 @@ class LoadedSetting:
         changed_ns = await self._folders.authorities_changed_ns(self._server.settings)
         return self._logins.credentials, self._logins.demanded, changed_ns
 
-    async def hold_back(self, *statements: str) -> int:
+    async def hold_back(self, *statements: str, closes: bool = False) -> int:
         """Let no commit be acknowledged from now on, and return the end of the log at this moment.
 
-        `statements` are executed before that is proved. Raise QueryFailed and ResourceFailed.
+        `statements` are executed before that is proved. With `closes`, no client is admitted any more.
+
+        Raise QueryFailed and ResourceFailed.
         """
-        nobody = replace(self.current, acknowledged_by=NOBODY)
+        nobody = replace(
+            self.current, acknowledged_by=NOBODY, admits_clients=self.current.admits_clients and not closes
+        )
         if not self.is_used(nobody):
             await self.load(nobody)
         await self._server.query(*statements)

@@ -23,8 +23,13 @@ setting, the main process has it, too, and passes it on to all later sessions.
 """
 
 
-FINGERPRINT: Final = "SELECT current_setting('quorate.properties', true) WHERE NOT pg_is_in_recovery()"
-"""Return the fingerprint of the properties with which a primary was started. A standby returns no row."""
+IS_PRIMARY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
+PENDING: Final = "SELECT name FROM pg_settings WHERE pending_restart"
+"""Return the changed settings that only a restart brings into force."""
+TABLESPACES: Final = "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
+COPY_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
+JOIN pg_stat_activity USING (pid) WHERE client_addr = inet_client_addr() AND backup_total > 0"""
+"""Return how many bytes the primary has sent to the node that asks, and how many it expects to send."""
 
 IS_PAUSED: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END"
 """Return a row if a standby has stopped to apply its log."""
@@ -92,6 +97,9 @@ IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{ROLE}') THEN
     GRANT USAGE ON LANGUAGE plpgsql TO {ROLE};
     GRANT EXECUTE ON FUNCTION pg_ls_waldir(), pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
         pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
+END IF;
+IF NOT pg_has_role('{ROLE}', to_regrole('pg_use_reserved_connections'), 'USAGE') THEN -- version 15 has no such role
+    GRANT pg_use_reserved_connections TO {ROLE};
 END IF;
 END $$"""
 
@@ -228,6 +236,10 @@ WHERE substr(name, 9) = upper(lpad(to_hex(number / count), 8, '0') || lpad(to_he
 FOLLOWERS: Final = f"""SELECT application_name, flush_lsn - '0/0', coalesce(replay_lsn - '0/0', 0)
 FROM pg_stat_replication WHERE usename = '{ROLE}' AND application_name <> '{COPY_SESSION}'
 AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words are our own
+
+APPLIED: Final = f"""SELECT pg_current_wal_flush_lsn() - '0/0', application_name, replay_lsn - '0/0'
+FROM pg_stat_replication RIGHT JOIN (SELECT) AS always ON usename = '{ROLE}' AND replay_lsn IS NOT NULL"""  # noqa: S608 - our own
+"""Return the end of the log, with the name of each connected standby, and the place up to which it has applied it."""
 
 COUNTED_REPLICAS: Final = f"""SELECT FROM pg_stat_replication
 WHERE usename = '{ROLE}' AND state = 'streaming' AND sync_priority > 0"""

@@ -25,6 +25,8 @@ RECEIVER_CERTIFICATE: Final = "receiver.pem"
 """The same for the process that receives changes. The file is empty while the replica follows nobody."""
 ALL_AUTHORITIES: Final = "socket/authorities.pem"
 """The file with AUTHORITIES and those of the administrator. The user of the server writes it."""
+START_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
+"""The administrator's settings that decide how the replicas log in. Only a start can change them."""
 
 Proof = Literal["certificate", "bound password", "password"]
 """How a server and a replica prove who they are.

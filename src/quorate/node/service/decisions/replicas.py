@@ -37,7 +37,7 @@ from quorate.model.resources.workload import Assignment, ResourceSpec, should_be
 from quorate.node.service.decisions.outputs import ReplicaOrder
 
 REPORT_INTERVAL_S: Final = 5.0
-"""Seconds between two reports of a position while nobody waits for it. Only the check for old disks needs them."""
+"""Seconds between two reports of a position while nobody waits for it. They show the lag, and old disks."""
 RECONNECT_S: Final = 10.0
 """Seconds after a suspension in which a primary gives up no replica. The connections have timed out meanwhile."""
 
@@ -205,6 +205,9 @@ class Replicas:
                 yield changed
             case None:
                 pass
+            case Follow() as follow:
+                request = self._view.intent(spec.group).replica_requests.get(self._node)
+                yield replace(follow, request=request if request and request.number == follow.number else None)
             case wanted:
                 yield wanted
 
@@ -289,6 +292,8 @@ class Replicas:
             has_data=state.complete or state.has_data,
             is_exact=state.is_exact,
             problem=state.problem,
+            details=state.details,
+            request=state.request,
         )
 
     def _report(
@@ -301,7 +306,8 @@ class Replicas:
             return None
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
         if known is not None and early and not asked:
-            former = replace(known.record, position=fact.position, highest=fact.highest)
+            details = replace(known.record.details, lags=fact.details.lags, progress=fact.details.progress)
+            former = replace(known.record, position=fact.position, highest=fact.highest, details=details)
             if former.problem and fact.problem:  # the text can differ at each attempt
                 former = replace(former, problem=fact.problem)
             if former == fact:

@@ -1,0 +1,86 @@
+"""Restart or rebuild replicas from the command line, with progress."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from functools import partial
+from typing import Final, Literal
+
+from quorate.cli.session import Session
+from quorate.cli.terminal import say
+from quorate.client.errors import CallFailed
+from quorate.model.base import replace
+from quorate.model.problems import Refused, error
+from quorate.model.shown_text import listed, readable
+from quorate.runtime.tasks import start_task
+from quorate.runtime.threads import in_thread
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.groups import MoveRequest, ReplicaChoice
+from quorate.schema.objects import GroupView, ReplicationView
+
+PROGRESS_S: Final = 3.0
+
+
+def replicas_of(session: Session, group: str) -> ReplicationView:
+    """Return the replicas of a group. Raise Refused if it has none."""
+    found = session.fetch(GroupView, "groups", group).replication
+    if found is None:
+        raise Refused([error("nothing_replicated", where="group", group=group)])
+    return found
+
+
+def change_replica(session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]) -> ChangeResponse:
+    """Restart or rebuild one replica. If that fails, the answer says why."""
+    request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaChoice(node=node))
+    changed = asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
+    if changed.outcome != "failed":
+        return changed
+    state = _state(replicas_of(session, group), node)
+    return replace(
+        changed, problems=(*changed.problems, error("replica_not_back", group=group, node=node, state=state))
+    )
+
+
+def restart_all(session: Session, group: str) -> ChangeResponse:
+    """Restart each replica, and then move the primary. Return the answer to the last step. Raise Refused."""
+    found = replicas_of(session, group)
+    primary = next((one.node for one in found.replicas if one.role == "primary"), "")
+    others = [one.node for one in found.replicas if one.node != primary and one.role != "node_down"]
+    if unfit := [one.node for one in found.replicas if one.node in others and one.role == "incomplete"]:
+        raise Refused([error("replica_not_there", where="group", group=group, node=listed(unfit))])
+    move = MoveRequest(return_on_error=True)
+    planned = session.change("POST", "groups", group, "move", body=move, preview=True)  # refuses before any restart
+    if session.preview:
+        say(f"the replicas on {listed(others)} would restart, one after the other; then:", err=True)
+        return planned
+    session.wait_s = session.timeout_s
+    for node in others:
+        say(f"restarting the replica on {node}", err=True)
+        if (changed := change_replica(session, group, node, "restart")).outcome != "done":
+            return changed
+    say(f"moving the primary away from {primary}, which restarts as a replica", err=True)
+    changed = session.change("POST", "groups", group, "move", body=move)
+    # A replica can lower a limit such as max_connections only after the primary has done so.
+    for node in [one.node for one in replicas_of(session, group).replicas if one.pending and one.node in others]:
+        if changed.outcome == "done" and _state(replicas_of(session, group), node) != "primary":
+            say(f"restarting the replica on {node} again, because it could not lower a limit before", err=True)
+            changed = change_replica(session, group, node, "restart")
+    return changed
+
+
+def _state(found: ReplicationView, node: str) -> str:
+    states = (f"{readable(one.role)}: {one.detail}" for one in found.replicas if one.node.casefold() == node.casefold())
+    return next(states, "unknown").removesuffix(": ")
+
+
+async def _with_progress(request: Callable[[], ChangeResponse], own: Session, group: str, node: str) -> ChangeResponse:
+    """Print each new state of the replica while the request waits. `own` is a second session, for the questions."""
+    waiting, said = start_task(in_thread(request), "change of a replica", raises=Exception), "complete"
+    with contextlib.closing(own):
+        while not (await asyncio.wait({waiting}, timeout=PROGRESS_S))[0]:
+            with contextlib.suppress(CallFailed, Refused):
+                if (state := _state(await in_thread(replicas_of, own, group), node)) != said:
+                    say(f"  {node}: {(said := state)}", err=True)
+    return waiting.result()

@@ -1,0 +1,51 @@
+"""Refuse properties that the program of a resource cannot use on one of its nodes. The API asks the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from quorate.control.groups.resource_definition import merged_properties
+from quorate.core.cluster_view import ClusterView
+from quorate.core.reasons import node_name
+from quorate.model.problems import Problem, error, has_errors, warning
+from quorate.model.resources.node_check import VALUES_WORK, NodeAnswer
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.resource_type import Manifest, check_properties, complete_properties, read_properties
+from quorate.model.resources.workload import ResourceSpec
+from quorate.model.shown_text import listed
+
+
+def tried_values(
+    manifest: Manifest, given: Mapping[str, PropertyValue], present: ResourceSpec | None
+) -> dict[str, PropertyValue] | None:
+    """Return all properties without secrets, as they would be. Return None if they are wrong anyway, or not new."""
+    former = present.properties if present is not None else {}
+    secrets = {one.name for one in manifest.properties if one.secret}
+    merged = merged_properties(manifest, former, read_properties(manifest, given))
+    values = {name: value for name, value in merged.items() if name not in secrets}
+    if (present is not None and values == former) or has_errors(check_properties(manifest, values)):
+        return None
+    return complete_properties(manifest, values)
+
+
+def value_problems(
+    view: ClusterView, manifest: Manifest, answers: Mapping[int, NodeAnswer | None], *, is_new: bool
+) -> list[Problem]:
+    """Return an error for each reason that nodes have given, and a warning for nodes without an answer (None).
+
+    A new resource needs no warning, because its first start shows every fault.
+    """
+    nodes_by_reason = dict[str, list[str]]()
+    for node, answer in answers.items():
+        for check in answer.checks if answer is not None else ():
+            if check.code == VALUES_WORK and not check.passed:
+                nodes_by_reason.setdefault(check.reason, []).append(node_name(view, node))
+    name, override = manifest.display_name, "--ignore-agent"
+    problems = [
+        error("nodes_refuse_values", where="properties", override=override, type=name, nodes=listed(nodes), reason=why)
+        for why, nodes in nodes_by_reason.items()
+    ]
+    silent = [node_name(view, node) for node, answer in answers.items() if answer is None]
+    if silent and not is_new:
+        problems.append(warning("values_not_tried", where="properties", nodes=listed(silent)))
+    return problems

@@ -1,0 +1,92 @@
+"""Lets a running server use changed properties, and says which changes wait for its restart.
+
+A change is tried first. So a value that is wrong on this node never reaches the server, also not in a failover.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from quorate.resources.postgresql.folders import Folders
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.setting import LoadedSetting
+from quorate.resources.postgresql.statements import PENDING
+from quorate.resources.postgresql.tls import START_SETTINGS
+from quorate.resources.postgresql.trial import fault_in, trial_program
+from quorate.runtime.clock import running_time_s
+
+AT_START: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
+"""The properties that only a start can change, although PostgreSQL does not list them as pending."""
+NEW_PROGRAMS: Final = "the newly installed PostgreSQL"
+RETRY_S: Final = 10.0
+"""Seconds until refused values are tried again. Somebody may have added a missing file."""
+LOOK_S: Final = 5.0
+"""Seconds between two looks for changes that the cluster has not made: ALTER SYSTEM, and an upgrade of the package."""
+
+
+def while_running(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
+    """Return the properties that a running server can get, and the names of the changes that it cannot get."""
+    old, new = ({k: v for k, v in one.given.items() if k.lower() in START_SETTINGS} for one in (running, wanted))
+    entries = wanted.settings
+    if old != new:
+        entries = [f"{name}={value}" for name, value in (wanted.given | old).items() if name not in new.keys() - old]
+    possible = replace(wanted, settings=entries, **{name: getattr(running, name) for name in AT_START})
+    names = [name for name in AT_START if getattr(running, name) != getattr(wanted, name)]
+    return possible, (*names, *(name for name in old.keys() | new if old.get(name) != new.get(name)))
+
+
+class Changes:
+    """Brings changed properties to one server."""
+
+    def __init__(self, folders: Folders, server: Server, setting: LoadedSetting) -> None:
+        self.problem = ""
+        """Why the server does not use the present properties. Empty if nothing is wrong with them."""
+        self.pending: tuple[str, ...] = ()
+        """The names of the changes that the server uses only after a restart."""
+        self._folders, self._server, self._setting = folders, server, setting
+        self._working: Settings | None = None
+        """The properties that the server has accepted last."""
+        self._tried: Settings | None = None
+        self._due_s = 0.0
+        self._program: object = None
+
+    async def before_start(self, wanted: Settings) -> Settings:
+        """Return the properties for a start: the wanted ones, unless they were refused, and others have worked."""
+        if self._working is None or not self.problem or wanted != self._tried:
+            self._working, self.problem = wanted, ""
+        self.pending, self._tried, self._due_s = (), wanted, running_time_s() + LOOK_S
+        await self.look_at_programs(self._working)
+        return self._working
+
+    async def look_at_programs(self, settings: Settings) -> None:
+        """Note with which programs the server will start."""
+        await self._folders.look(settings)
+        self._program = await self._folders.program_identity()
+
+    async def step(self, wanted: Settings) -> None:
+        """Load what has changed. The server runs. Raise QueryFailed and ResourceFailed."""
+        if wanted == self._tried and running_time_s() < self._due_s:
+            return
+        if wanted != self._working:
+            await self._load(wanted)
+        else:
+            self.problem = ""
+        self._tried, self._due_s = wanted, running_time_s() + (RETRY_S if self.problem else LOOK_S)
+        names = {name for (name,) in await self._server.query(PENDING)}
+        names.update(while_running(self._server.settings, self._working or wanted)[1])
+        is_replaced = await self._folders.program_identity() != self._program
+        self.pending = (*sorted(names), *(NEW_PROGRAMS,) * is_replaced)
+
+    async def _load(self, wanted: Settings) -> None:
+        tried = replace(wanted, data_folder=self._server.settings.data_folder)
+        words, environment = trial_program(tried, Path(self._server.program))
+        fault = fault_in((await self._server.run(*words, environment=environment)).output)
+        self.problem = fault and f"it keeps its former settings, because PostgreSQL refuses the new ones: {fault}"
+        if not fault:
+            self._server.settings, _ = while_running(self._server.settings, wanted)
+            await self._setting.load_properties()
+            self._working = wanted

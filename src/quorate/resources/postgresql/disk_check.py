@@ -1,0 +1,77 @@
+"""Notices a disk of the primary that hangs or refuses to write. A server can still answer questions then.
+
+The check writes a file, and not a row: it must not wait for a replica, and it must also reach tablespaces.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Final
+
+from quorate.resources.postgresql.server import Server
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.tasks import start_task
+from quorate.sdk.facilities import FacilityError
+from quorate.sdk.resource_type import Context, ResourceFailed
+
+INTERVAL_S: Final = 5.0
+NO_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
+"""A program that waits for a disk cannot be killed anyway."""
+WRITE: Final = """cd "$1" || exit 0
+for folder in . pg_wal pg_tblspc/*; do
+    [ -d "$folder" ] || continue
+    dd if=PG_VERSION of="$folder/pgsql_tmp.quorate" conv=fsync status=none
+    rm -f "$folder/pgsql_tmp.quorate"
+done"""
+"""Programs that copy the database leave out files whose names begin with pgsql_tmp."""
+_FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
+"""A full disk is not among them, because `FullDisk` judges it."""
+
+
+class DiskCheck:
+    """Writes to each disk of one primary now and then, beside its other work."""
+
+    def __init__(self, context: Context, server: Server) -> None:
+        self._context, self._server = context, server
+        self._write: asyncio.Task[None] | None = None
+        self._began_s = -INTERVAL_S
+        self._error = ""
+        self._is_reported = False
+
+    def step(self) -> None:
+        """Begin the next write if it is due."""
+        if self._write is None or (self._write.done() and running_time_s() >= self._began_s + INTERVAL_S):
+            self._began_s, self._write = running_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
+
+    async def _run(self) -> None:
+        with contextlib.suppress(FacilityError, ResourceFailed):
+            if self._server.running:
+                folder = self._server.settings.data_folder
+                end = await self._server.run("/bin/sh", "-c", WRITE, "sh", folder, limit_ms=NO_LIMIT_MS)
+                self._error = next((fault for fault in _FAULTS if fault in end.output), "")
+
+    def stop(self) -> None:
+        """End the checks, and forget their result."""
+        if self._write is not None:
+            self._write.cancel()
+        self._write, self._error = None, ""
+
+    def fault(self) -> str:
+        """Return what is wrong with a disk, or an empty text."""
+        settings = self._server.settings
+        limit_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
+        if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + limit_s:
+            return f"{disk} hangs: a write has not ended within {limit_s:g} s"
+        if self._is_reported and not self._error:
+            self._is_reported = False
+            self._context.clear_failure()
+        return self._error and f"{disk} refuses to write: {self._error}"
+
+    def react(self, *, has_successor: bool) -> None:
+        """Raise ResourceFailed if another replica should take over. Otherwise report the fault: clients can read."""
+        if (fault := self.fault()) and has_successor:
+            raise ResourceFailed(fault)
+        if fault:
+            self._is_reported = True
+            self._context.report_failure("embedded", fault)

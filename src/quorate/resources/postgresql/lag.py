@@ -1,0 +1,70 @@
+"""Measures how far the replicas are behind their primary, and notices a replica that makes no progress."""
+
+from __future__ import annotations
+
+import bisect
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.model.resources.replication import Lag
+from quorate.resources.postgresql.positions import LogState
+
+MOST_SAMPLES: Final = 2000
+CONNECT_S: Final = 10.0
+"""A replica counts as stalled if it has neither kept a connection nor applied a change for so long."""
+APPLY_S: Final = 45.0
+"""The same for a replica that receives changes. By default, a reader may delay it for 30 s."""
+
+
+class Lags:
+    """Knows when one primary has written each part of its log. All times are those of this one node."""
+
+    def __init__(self) -> None:
+        self.of: dict[str, Lag] = {}
+        """The lag of each replica, by node. A replica that is away has what it has applied last."""
+        self._samples: list[tuple[int, float]] = []
+        """Ends of the log, each with the time at which it was first seen."""
+        self._applied: dict[str, int] = {}
+
+    def note(self, end: int, applied: Mapping[str, int], now_s: float) -> None:
+        """Note the end of the log, and how much of it the connected replicas have applied."""
+        self._applied.update(applied)
+        if not self._samples or self._samples[-1][0] < end:
+            self._samples.append((end, now_s))
+        if len(self._samples) > MOST_SAMPLES:  # old times need less precision
+            del self._samples[1 : MOST_SAMPLES // 2 : 2]
+        self.of = {node: self._lag(place, end, now_s) for node, place in self._applied.items()}
+
+    def _lag(self, applied: int, end: int, now_s: float) -> Lag:
+        if applied >= end:
+            return Lag()
+        _, written_s = self._samples[bisect.bisect_right(self._samples, applied, key=lambda sample: sample[0])]
+        return Lag(size_bytes=end - applied, age_s=int(now_s - written_s))
+
+
+class Stall:
+    """Watches the progress of one standby, since it has begun to follow a primary."""
+
+    def __init__(self, now_s: float) -> None:
+        self._worked_s = now_s
+        self._last: LogState | None = None
+        self._is_connected = False
+
+    def note(self, state: LogState, now_s: float) -> None:
+        """Note what the standby says. A connection counts only if it lasts: after a wrong entry, it begins again."""
+        last, self._last = self._last, state
+        self._is_connected = state.streams and last is not None and last.receiver == state.receiver
+        if (last is not None and state.newest > last.newest) or (self._is_connected and state.replay == "idle"):
+            self._worked_s = now_s
+
+    def reason(self, primary_problem: str, now_s: float) -> str:
+        """Return why the standby makes no progress, or an empty text. `primary_problem` says why it has no primary."""
+        if self._last is None or now_s - self._worked_s < (APPLY_S if self._is_connected else CONNECT_S):
+            return ""
+        if self._last.replay == "paused":
+            return "somebody has paused it; run SELECT pg_wal_replay_resume() there"
+        if self._last.replay == "blocked":
+            return "it waits for the query of a reader; end this query, or lower max_standby_streaming_delay"
+        if self._is_connected:
+            return "it receives changes, but does not apply them; check its disk"
+        return primary_problem or "it reaches the primary, but cannot use its log, so it probably needs a new copy"

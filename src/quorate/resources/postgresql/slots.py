@@ -1,0 +1,87 @@
+"""Keeps the slots of logical replication through a failover, and keeps forgotten slots from filling a disk.
+
+From version 17, a replica copies the slots that have the option `failover`. For that, it needs a slot of its own on the
+primary. The primary sends a change to a subscriber only when the slots of all members have it, so no subscriber is ever
+ahead of the next primary.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.model.amounts import size_text
+from quorate.resources.postgresql.configuration import SLOT_PREFIX
+from quorate.resources.postgresql.server import Server
+from quorate.runtime.clock import running_time_s
+from quorate.sdk.resource_type import Context
+
+UNUSED_S: Final = 30.0
+"""The primary drops the slot of a replica that has not used it for so long. It would keep VACUUM from its work."""
+
+_SLOTS: Final = "pg_replication_slots AS slot, to_jsonb(slot) AS newer"
+"""`newer` also has the columns that older versions lack."""
+ON_PRIMARY: Final = f"""SELECT slot_name, active, slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
+wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
+WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
+"""A subscription makes the slots pg_…_sync_… only while it copies a table."""
+FAILOVER_SLOTS: Final = f"""SELECT slot_name FROM {_SLOTS}
+WHERE newer->>'failover' = 'true' AND NOT temporary AND newer->>'invalidation_reason' IS NULL"""  # noqa: S608 - our own
+DROP_LEFT_OVER: Final = f"""SELECT slot_name, pg_drop_replication_slot(slot_name) FROM {_SLOTS}
+WHERE NOT active AND newer->>'synced' IS DISTINCT FROM 'true'"""  # noqa: S608 - all words are our own
+
+
+def create_slot(name: str) -> str:
+    """Return the statement with which a replica gets its slot on the primary. It returns no row."""
+    return f"""DO $$ BEGIN
+IF NOT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{name}') THEN
+    PERFORM pg_create_physical_replication_slot('{name}', true);
+END IF; END $$"""
+
+
+class Slots:
+    """The slots of one server. All functions raise QueryFailed."""
+
+    def __init__(self, context: Context, server: Server) -> None:
+        self._context, self._server = context, server
+        self._unused_since_s: dict[str, float] = {}
+
+    async def step_as_primary(self) -> str:
+        """Drop the slots of absent replicas. Return what people must know about their own slots, or an empty text."""
+        now_s, problems, local = running_time_s(), list[str](), list[str]()
+        former, self._unused_since_s = self._unused_since_s, {}
+        for name, is_active, is_local, is_lost, held, room in await self._server.query(ON_PRIMARY):
+            if name.startswith(SLOT_PREFIX):
+                if is_active == "f":
+                    since_s = self._unused_since_s[name] = former.get(name, now_s)
+                    if is_lost == "t" or now_s - since_s >= UNUSED_S:
+                        await self._server.query(f"SELECT pg_drop_replication_slot('{name}')")
+            elif is_lost == "t":
+                problems.append(f"the slot {name} has lost its log; drop it, and set up its client again")
+            elif is_active == "f" and held and room and int(held) > int(room):
+                size = size_text(int(held))
+                problems.append(
+                    f"no client uses the slot {name}, which holds {size} of log; drop it if it is forgotten"
+                )
+            elif is_local == "t":
+                local.append(name)
+        if local:
+            can_copy = self._server.copies_slots
+            remedy = "give them the option failover" if can_copy else "only PostgreSQL 17 and later can keep them"
+            problems.append(f"a move or a failover would lose the logical slots {', '.join(local)}; {remedy}")
+        return "; ".join(problems)
+
+    async def drop_left_over(self) -> None:
+        """Drop the slots of a standby that nobody uses. Those from its time as primary would hold its log for ever."""
+        for name, _ in await self._server.query(DROP_LEFT_OVER):
+            if not name.startswith(SLOT_PREFIX):
+                self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
+
+    async def missing_copies(self, of_primary: list[str]) -> str:
+        """Return which of the primary's slots this standby would not have as primary, in words. Empty if it has all."""
+        names = sorted(set(of_primary) - {name for (name,) in await self._server.query(FAILOVER_SLOTS)})
+        if not names:
+            return ""
+        return (
+            f"it has no copy of the logical slots {', '.join(names)} yet, so a failover to it would lose them; "
+            "PostgreSQL completes a copy when the subscriber has confirmed newer changes"
+        )

@@ -1,0 +1,95 @@
+"""Lets PostgreSQL try a configuration, without touching the database or a server that runs.
+
+A server starts in empty folders, with only a copy of the control file. It reads its settings, loads extensions,
+certificates and the rules for access, and then ends, because it finds no log. A node without data checks only settings.
+"""
+
+from __future__ import annotations
+
+import pwd
+import re
+from pathlib import Path
+from typing import Final
+
+from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
+from quorate.resources.postgresql.configuration import setting_lines
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.tls import files_of_administrator
+from quorate.runtime.child_programs import ChildProgram
+
+LIMIT_S: Final = 20.0
+SCRIPT: Final = """server=$1 data=$2; shift 2
+trial=$(mktemp -d) && cd "$trial" || exit
+trap 'cd / && rm -rf "$trial"' EXIT
+printf %s "$SETTINGS" > settings && printf %s "$ACCESS" > access && printf %s "$IDENT" > ident || exit
+set -- -D "$trial" --config_file="$trial/settings" --hba_file="$trial/access" --ident_file="$trial/ident" "$@"
+for folder in "$data"/*/; do folder=${folder%/}; [ "${folder##*/}" = pg_wal ] || mkdir "./${folder##*/}"; done
+if cp "$data/PG_VERSION" . 2>/dev/null && cp "$data/global/pg_control" global/ 2>/dev/null; then
+    "$server" --unix_socket_directories="$trial" "$@"
+else
+    "$server" -C port "$@" >/dev/null && echo 'required WAL directory'
+fi 2>&1 </dev/null | sed "s|$trial/||g" """
+_REPLACED: Final = {
+    "listen_addresses": "",
+    "shared_buffers": "16MB",
+    "huge_pages": "off",
+    "wal_buffers": "1MB",
+    "logging_collector": "off",
+    "log_destination": "stderr",
+    "log_line_prefix": "",
+    "lc_messages": "C",
+    "log_min_messages": "log",
+    "log_error_verbosity": "default",
+}
+"""Keeps the trial from taking the memory, the port and the log files of the real server. The given values of these
+settings are still checked."""
+_PASSED: Final = "required WAL directory"
+_MESSAGE: Final = re.compile(r"\b(?:LOG|FATAL|DETAIL|HINT|CONTEXT): +(.*)")
+_USUAL: Final = re.compile(
+    r"starting PostgreSQL|listening on|could not open directory|hostssl record|Set \"?ssl|database system|"
+    r"contains errors|could not load|skipping missing configuration file"
+)
+_WRONG_IDENT: Final = re.compile(r"LOG: +((?:missing entry|invalid regular expression|multiple values in ident).*)")
+
+
+def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], dict[str, str]]:
+    """Return the words and the environment of a trial. The user of the server must run it."""
+    given = {name.lower(): value for name, value in settings.given.items()} | files_of_administrator(settings)
+    files = {name: value for name, value in given.items() if re.fullmatch(r"ssl_\w+_(file|dir)", name) and value}
+    values = _REPLACED | {name: str(Path(settings.data_folder, value)) for name, value in files.items()}
+    values["ssl"] = "on" if "ssl_cert_file" in files_of_administrator(settings) else "off"
+    options = (f"--{name}={value}" for name, value in values.items())
+    environment = {
+        "SETTINGS": setting_lines({**settings.given, "shared_preload_libraries": ", ".join(settings.preload)}),
+        "ACCESS": "".join(f"{line}\n" for line in (*settings.access, "local all all peer")),
+        "IDENT": "".join(f"{line}\n" for line in settings.ident),
+    }
+    return ("/bin/sh", "-c", SCRIPT, "sh", str(server), settings.data_folder, *options), environment
+
+
+def fault_in(output: str) -> str:
+    """Return why PostgreSQL cannot use the configuration of a trial, or an empty text if it can."""
+    if _PASSED in output:
+        return "; ".join(f"{wrong}, in ident" for wrong in _WRONG_IDENT.findall(output))
+    messages, is_wanted = list[str](), False
+    for line in output.splitlines():
+        if found := _MESSAGE.search(line):
+            is_wanted = not _USUAL.search(line) and (is_wanted or "CONTEXT:" not in line)
+            messages += [found[1].removesuffix(".")] * is_wanted
+    reason = "; ".join(messages) or " ".join(output.split()) or "it has ended without a message"
+    reason = re.sub(r'line (\d+) of configuration file "(\w+)"', r"entry \1 of \2", reason)
+    return re.sub(r' in file "settings" line \d+', "", reason)
+
+
+async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
+    """Check the properties that PostgreSQL itself reads. Return nothing if this node lacks the user of the server."""
+    try:
+        user = pwd.getpwnam(settings.user)
+    except KeyError:
+        return ()
+    words, environment = trial_program(settings, server)
+    as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
+    environment |= {"PATH": "/usr/bin:/bin", "LC_ALL": "C"}
+    end = await ChildProgram(as_user, limit_s=LIMIT_S, errors="in output", environment=environment, folder="/").run()
+    fault, needed = fault_in(end.output.decode(errors="replace")), "PostgreSQL accepts the settings"
+    return (NodeCheck(code=VALUES_WORK, words=needed, passed=not fault, reason=fault, property="settings"),)

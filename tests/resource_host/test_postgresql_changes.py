@@ -1,0 +1,399 @@
+"""PostgreSQL takes changes while it runs, and copes with full pools, stalled replicas, failed copies and slots."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import shutil
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+
+import pytest
+from real_nodes.postgresql_replicas import (
+    LIMIT_S,
+    PORT,
+    Replicas,
+    ask,
+    at,
+    change,
+    execute,
+    lines_of,
+    psql,
+    three_replicas,
+    watch_until,
+)
+from servers.postgresql_programs import PROGRAMS, programs_of
+
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.replication import Lag
+from quorate.resources.postgresql import changes, copies, lag, slots
+from quorate.resources.postgresql.resource import Postgresql
+from quorate.resources.postgresql.server import USUAL_SOCKETS
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
+
+SMALL = "shared_buffers=16MB"
+PIPE = asyncio.subprocess.PIPE
+
+
+@pytest.fixture
+async def replicas() -> AsyncIterator[Replicas]:
+    async with three_replicas() as opened:
+        yield opened
+
+
+async def ask_as_host(*replicas: Postgresql) -> None:
+    """Ask the replicas once what the resource host asks them every second."""
+    for replica in replicas:
+        await replica.position()
+        await (replica.followers() if replica._is_primary else replica.fits())
+
+
+async def until(is_so: Callable[[], object], *replicas: Postgresql) -> None:
+    async with asyncio.timeout(2 * LIMIT_S):
+        while not is_so():
+            await ask_as_host(*replicas)
+            await asyncio.sleep(0.05)
+
+
+async def output_of(*words: str) -> str:
+    program = await asyncio.create_subprocess_exec(*words, stdout=PIPE, stderr=asyncio.subprocess.STDOUT, cwd="/")
+    return (await program.communicate())[0].decode()
+
+
+@contextlib.asynccontextmanager
+async def client(node: int, user: str = "postgres") -> AsyncIterator[asyncio.subprocess.Process]:
+    *words, source = psql(node)
+    program = await asyncio.create_subprocess_exec(
+        *words, f"{source} user={user}", stdin=PIPE, stdout=PIPE, stderr=PIPE
+    )
+    try:
+        yield program
+    finally:
+        await program.communicate(b"")
+
+
+async def answer_of(program: asyncio.subprocess.Process, statement: str) -> str:
+    assert program.stdin is not None
+    assert program.stdout is not None
+    program.stdin.write(f"{statement};\n".encode())
+    return (await program.stdout.readline()).decode().strip()
+
+
+WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (
+    ({"settings": ["work_mem=16mb"]}, '"work_mem": "16mb"; Valid units'),
+    ({"settings": ["wrok_mem=16MB"]}, 'unrecognized configuration parameter "wrok_mem"'),
+    ({"settings": ["shared_buffers=much"]}, '"shared_buffers": "much"'),
+    ({"settings": ["ssl=on"]}, '/n1/server.crt": No such file'),
+    ({"preload": ["nil"]}, 'could not access file "nil"'),
+    ({"access": ["hostssl all all all trust", "host all all all trsut"]}, '"trsut"; entry 2 of access'),
+    ({"ident": ["people ann"]}, "missing entry at end of line, in ident"),
+)
+
+
+@pytest.mark.root
+async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> None:
+    first, without_data = replicas[1], replicas[2]
+    await first.create()
+    await replicas.promote(1, 1)
+    usual = dict(first.context.properties)
+    assert [check.reason for one in (first, without_data) for check in await one.check_node() if not check.passed] == []
+    for values, reason in WRONG_VALUES:
+        change(first, **{**usual, **values})
+        (failed,) = (check for check in await first.check_node() if not check.passed)
+        assert reason in failed.reason
+    change(without_data, settings=["work_mem=16mb"])
+    assert "16mb" in (await without_data.check_node())[-1].reason
+    assert await first.is_alive()
+
+
+@pytest.mark.root
+async def test_changes_interrupt_no_client_and_wrong_ones_never_reach_a_failover(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    await replicas.start(2)
+    await second.stand_by(at(1))
+    async with client(1) as writer, client(2) as reader:
+        before = [await answer_of(one, "SELECT pg_backend_pid()") for one in (writer, reader)]
+        access: PropertyValue = ["host template1 all all reject", "host all all 127.0.0.0/8 trust"]
+        for replica in (first, second):
+            change(replica, settings=["shared_buffers=20MB", "work_mem=7MB"], access=access, ident=["people ann bob"])
+            change(replica, logical_replication=True)
+        await until(lambda: first.details().pending and second.details().pending, first, second)
+        for node in (1, 2):
+            assert await ask(node, "SHOW work_mem; SHOW shared_buffers") == "7MB\n16MB\n"
+            assert "rejects connection" in await ask(node, "SELECT", "template1")
+            assert await ask(node, "SELECT sys_name FROM pg_ident_file_mappings WHERE map_name = 'people'") == "ann\n"
+            assert replicas[node].details().pending == ("logical_replication", "shared_buffers")
+        assert [await answer_of(one, "SELECT pg_backend_pid()") for one in (writer, reader)] == before
+
+    change(second, settings=["work_mem=16mb"])
+    await until(lambda: "16mb" in second.problem(), second)
+    await second.stop_standby()
+    await second.stand_by(at(1))
+    await watch_until(second, 2, "SHOW shared_buffers", "20MB")
+    assert second.details().pending == ()
+
+    # A failover does not wait for a restart, and a client with a list of hosts passes the replica that waits for it.
+    change(second, settings=["shared_buffers=24MB"])
+    await until(lambda: second.details().pending, second)
+    started = await ask(2, "SELECT pg_postmaster_start_time()")
+    await replicas.sealed_positions(2)
+    hosts = f"host=127.0.0.2,127.0.0.1 port={PORT} user=postgres target_session_attrs=read-write"
+    assert await output_of(f"{PROGRAMS}/psql", "-XAtc", "SELECT inet_server_addr()", hosts) == "127.0.0.1\n"
+    await first.terminate()
+    await replicas.promote(2, 2)
+    assert await ask(2, "SELECT pg_postmaster_start_time()") == started
+
+
+@pytest.mark.root
+async def test_new_minor_version_is_pending_until_the_restart(
+    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, folder = replicas[1], replicas.folder / "programs"
+    folder.mkdir()
+    for program in PROGRAMS.iterdir():
+        (folder / program.name).symlink_to(program)
+    change(first, program_folder=str(folder))
+    monkeypatch.setattr(changes, "LOOK_S", 0.0)
+    await first.create()
+    await replicas.promote(1, 1)
+    await ask_as_host(first)
+    assert first.details().pending == ()
+    (folder / "postgres").unlink()
+    (folder / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
+    (folder / "postgres").chmod(0o755)
+    await ask_as_host(first)
+    assert first.details().pending == (changes.NEW_PROGRAMS,)
+    await first.offline()
+    await first.online()
+    await ask_as_host(first)
+    assert first.details().pending == ()
+
+    # Programs of the administrator find the server without options, and may copy it.
+    as_postgres = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
+    place = ("-h", USUAL_SOCKETS, "-p", str(PORT))
+    identity = await output_of(*as_postgres, f"{PROGRAMS}/psql", "-XAt", *place, "replication=true", "-c", "SHOW port")
+    assert identity == f"{PORT}\n"
+
+
+@pytest.mark.root
+async def test_replica_follows_and_gets_a_copy_while_clients_use_all_connections(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    for replica in (first, second):
+        change(replica, settings=[SMALL, "max_connections=6"])
+    await first.create()
+    await replicas.promote(1, 1)
+    await ask(1, "CREATE USER app")
+    async with contextlib.AsyncExitStack() as pool:
+        while await answer_of(await pool.enter_async_context(client(1, "app")), "SELECT 1"):
+            pass
+        await second.rebuild(at(1))
+        await second.stop_standby()
+        await second.stand_by(at(1))
+        await ask(1, "CREATE TABLE later AS SELECT 'arrived'")
+        await watch_until(second, 2, "TABLE later", "arrived")
+
+
+@pytest.mark.root
+async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
+    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second = replicas[1], replicas[2]
+    await replicas.start(2)
+    await second.stand_by(at(1))
+    await until(lambda: first.details().lags == {"n2": Lag()}, first, second)
+    for limit in ("CONNECT_S", "APPLY_S"):
+        monkeypatch.setattr(lag, limit, 0.3)
+    await ask(2, "SELECT pg_wal_replay_pause()")
+    await ask(1, "CREATE TABLE large AS SELECT generate_series(1, 50000)")
+    await until(lambda: "paused" in second.details().stall and first.details().lags["n2"].age_s, first, second)
+    assert first.details().lags["n2"].size_bytes > 1 << 20
+    await ask(2, "SELECT pg_wal_replay_resume()")
+    await until(lambda: not second.details().stall and first.details().lags == {"n2": Lag()}, first, second)
+
+    # The replica has entries where the primary has others, although its numbers fit.
+    await second.stop_standby()
+    data = replicas.folder / "n2"
+    (data / "standby.signal").rename(data / "away")
+    await second._copies._recover()
+    await second._server.kill()
+    (data / "away").rename(data / "standby.signal")
+    await ask(1, "SET synchronous_commit = local; CREATE TABLE more AS TABLE large")
+    await second.stand_by(at(1))
+    await until(lambda: "needs a new copy" in second.details().stall, first, second)
+    await first.offline()
+    await until(lambda: "cannot reach the primary on n1" in second.details().stall, second)
+
+
+def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
+    lags = lag.Lags()
+    lags.note(100, {"n2": 100, "n3": 100}, 0.0)
+    lags.note(100, {"n2": 100, "n3": 100}, 500.0)
+    lags.note(200, {"n2": 150}, 501.0)
+    assert lags.of == {"n2": Lag(size_bytes=50), "n3": Lag(size_bytes=100)}, "a time without changes is no lag"
+    for second in range(1, 3 * lag.MOST_SAMPLES):
+        lags.note(200 + second, {"n2": 198 + second}, 501.0 + second)
+    assert lags.of["n2"] == Lag(size_bytes=2, age_s=1)
+    assert lags.of["n3"].age_s > 2 * lag.MOST_SAMPLES
+    assert len(lags._samples) <= lag.MOST_SAMPLES
+
+
+@pytest.mark.root
+async def test_copies_use_the_folder_for_the_log_and_their_failures_spare_the_primary(
+    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second, log = replicas[1], replicas[2], replicas.folder / "log2"
+    for node in (1, 2):
+        change(replicas[node], wal_folder=str(replicas.folder / f"log{node}"), initdb_options=["--wal-segsize=2"])
+    await first.create()
+    await replicas.promote(1, 1)
+    assert await ask(1, "SHOW wal_segment_size") == "2MB\n"
+    assert (replicas.folder / "n1/pg_wal").resolve() == replicas.folder / "log1"
+
+    async def checkpoints() -> str:
+        return await ask(1, "SELECT checkpoint_lsn FROM pg_control_checkpoint()")
+
+    log.mkdir()
+    (log / "of somebody").touch()
+    before = await checkpoints()
+    with pytest.raises(CannotComeOnlineHere, match=f"needs {log}, which has other files"):
+        await second.rebuild(at(1))
+    assert (await checkpoints(), os.listdir(log)) == (before, ["of somebody"])  # noqa: PTH208 - only names
+    shutil.rmtree(log)
+
+    monkeypatch.setattr(copies, "FIRST_PAUSE_S", 3600.0)
+    (replicas.folder / "n1/unreadable").touch(0o000)
+    seen = set[str]()
+    for _ in range(3):
+        with pytest.raises(ResourceFailed, match="unreadable"):
+            await second.rebuild(at(1))
+        seen.add(await checkpoints())
+    assert len(seen - {before}) == 1
+    (replicas.folder / "n1/unreadable").unlink()
+    (log / "left by an interrupted copy").touch()
+    second._copies._next_s = 0.0
+    for _ in range(2):
+        await second.rebuild(at(1))
+        assert (replicas.folder / "n2/pg_wal").resolve() == log
+    await ask(1, "CREATE TABLE later AS SELECT 'arrived'")
+    await watch_until(second, 2, "TABLE later", "arrived")
+
+
+@pytest.mark.root
+async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(replicas: Replicas) -> None:
+    first, began = replicas[1], replicas.folder / "n1/began"
+    change(first, settings=[SMALL, "archive_mode=on", "archive_command=touch began; sleep 1000"], stop_limit_ms=100_000)
+    await first.create()
+    await replicas.promote(1, 1)
+    await ask(1, "SELECT pg_switch_wal()")
+    await until(began.exists)
+    await first.offline()
+    assert "killed" not in lines_of(first)
+    assert await first.position() is not None
+
+
+@pytest.mark.root
+async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Replicas, tmp_path: Path) -> None:
+    first, second, disk, image = replicas[1], replicas[2], replicas.folder / "disk", tmp_path / "image"
+    disk.mkdir()
+    await execute("truncate", "--size=200M", str(image))
+    await execute("mkfs.ext4", "-q", str(image))
+    await execute("mount", "-o", "loop", str(image), str(disk))
+    try:
+        change(first, wal_folder=str(disk / "log"), disk_timeout_ms=1000)
+        await first.create()
+        await replicas.promote(1, 1)
+        await second.rebuild(at(1))
+        await first.acknowledge_by(("n2",), 1)
+        await until(lambda: first.details().lags, first)
+        await execute("fsfreeze", "--freeze", str(disk))
+        try:
+            await until(first._disk_check.fault, first)
+            assert not await first.looks_alive()
+            with pytest.raises(ResourceFailed, match="hangs: a write has not ended within 1 s"):
+                await first.is_alive()
+        finally:
+            await execute("fsfreeze", "--unfreeze", str(disk))
+        await until(lambda: not first._disk_check.fault(), first)
+    finally:
+        await first.terminate()
+        await execute("umount", "--lazy", str(disk))
+
+
+@pytest.mark.root
+async def test_slots_that_a_failover_loses_are_named_and_do_not_stay_behind(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    for replica in (first, second):
+        change(replica, logical_replication=True)
+    await replicas.start(2)
+    assert await ask(1, "SHOW max_slot_wal_keep_size") != "-1\n"
+    await ask(1, "SELECT pg_create_logical_replication_slot('shop', 'pgoutput')")
+    await ask(1, "SELECT pg_create_physical_replication_slot('forgotten', true)")
+    await ask_as_host(first)
+    assert first.problem().startswith("a move or a failover would lose the logical slots shop; ")
+    change(first, settings=[SMALL, "max_slot_wal_keep_size=16MB", "wal_keep_size=0"])
+    await ask(1, "CREATE TABLE large AS SELECT generate_series(1, 220000)")
+    await until(lambda: "no client uses the slot forgotten" in first.problem(), first)
+    await first.offline()
+    await replicas.sealed_positions(1, 2)
+    await replicas.promote(2, 2, 1)
+    await watch_until(first, 1, "SELECT count(*) FROM pg_replication_slots", "0")
+    assert "dropping the slot shop" in lines_of(first)
+
+
+@pytest.mark.root
+@pytest.mark.soak
+@pytest.mark.parametrize("version", ["17", "18"])
+async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
+    replicas: Replicas, version: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second, subscriber = replicas[1], replicas[2], replicas[3]
+    for replica in (first, second, subscriber):
+        change(replica, program_folder=str(programs_of(version)), logical_replication=True)
+    await replicas.start(2)
+    await second.stand_by(at(1))
+    await subscriber.create()
+    await replicas.promote(3, 1)
+    for node in (1, 3):
+        await ask(node, "CREATE TABLE written (number bigint); CREATE PUBLICATION shop FOR TABLE written")
+    source = f"host=127.0.0.1,127.0.0.2 port={PORT} user=postgres target_session_attrs=read-write"
+    await ask(3, f"CREATE SUBSCRIPTION shop CONNECTION '{source}' PUBLICATION shop WITH (failover)")
+    rows = 0
+
+    async def write_until_copied(node: int, other: int) -> None:
+        """Write rows until the other node has the slot, and until the subscriber has all of them."""
+        nonlocal rows
+        async with asyncio.timeout(3 * LIMIT_S):
+            while True:
+                rows += 1
+                await ask(node, f"INSERT INTO written VALUES ({rows}); SELECT pg_log_standby_snapshot()")
+                await ask_as_host(first, second)
+                if await ask(other, f"{slots.FAILOVER_SLOTS} AND synced") == "shop\n":
+                    break
+                await asyncio.sleep(0.3)
+        assert replicas[node].problem() == ""
+        await watch_until(replicas[other], 3, "SELECT count(*), count(DISTINCT number) FROM written", f"{rows}|{rows}")
+
+    await write_until_copied(1, 2)
+    # The subscriber gets no row that the next primary lacks.
+    await second.seal()
+    await ask(1, "SET synchronous_commit = local; INSERT INTO written VALUES (0)")
+    waits = "SELECT wait_event FROM pg_stat_activity WHERE application_name = 'shop'"
+    await watch_until(second, 1, waits, "WaitForStandbyConfirmation")
+    await first.terminate()
+    await replicas.promote(2, 2)
+    await first.rebuild(at(2))
+    await first.stand_by(at(2))
+    await second.acknowledge_by(("n1",), 1)
+    await write_until_copied(2, 1)
+    await second.offline()
+    await replicas.sealed_positions(1, 2)
+    await replicas.promote(1, 3, 2)
+    await write_until_copied(1, 2)
+
+    monkeypatch.setattr(slots, "UNUSED_S", 0.0)
+    await second.stop_standby()
+    await first.acknowledge_by((), 0)
+    async with asyncio.timeout(LIMIT_S):
+        while await ask(1, "SELECT slot_name FROM pg_replication_slots") != "shop\n":
+            await ask_as_host(first)
