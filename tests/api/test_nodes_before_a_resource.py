@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import shutil
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import pytest
 from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
-from quorate.model.resources.node_check import NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
 
 TYPE = "generic_application"
@@ -141,17 +142,59 @@ def test_add_changes_nothing_if_no_node_can_have_the_address(nodes: TwoNodes) ->
     nodes.line.run(*add)
 
 
-def test_add_does_not_start_a_virtual_machine_that_runs_on_another_node(nodes: TwoNodes) -> None:
+def run_machine_on(nodes: TwoNodes, *numbers: int) -> None:
+    for world in nodes.worlds:
+        world.checks["virtual_machine"] = check("not_running", "it is off", "domain", passed=world.node not in numbers)
+
+
+def ways_to_a_machine(nodes: TwoNodes, tmp_path: Path) -> list[tuple[str, ...]]:
+    """Return all commands that create a virtual machine for node1. The console sends the requests of the first two."""
+    machine = "{type: virtual_machine, properties: {domain: mail, definition: /etc/mail.xml}}"
+    file = tmp_path / "cluster.yaml"
+    file.write_text(f"groups: {{mail: {{preferred_owners: [node1], resources: {{mail: {machine}}}}}}}")
+    ways = (
+        "add mail --vm /etc/mail.xml --preferred node1 --no-start",
+        "resource create mail --group web --type virtual_machine domain=mail definition=/etc/mail.xml",
+        f"apply -f {file}",
+    )
+    return [(*way.split(), "--ignore-agent", "--endpoint", f"https://127.0.0.1:{nodes.first.port}") for way in ways]
+
+
+def test_virtual_machine_is_created_only_if_it_is_off_or_runs_on_its_owner(nodes: TwoNodes, tmp_path: Path) -> None:
+    for way in ways_to_a_machine(nodes, tmp_path):
+        for numbers, said in (((2,), "node2"), ((1, 2), "node1 and node2")):
+            run_machine_on(nodes, *numbers)
+            assert f"already runs on {said}," in nodes.line.run(*way, status=2), way
+        for allowed in ((), (1,)):
+            run_machine_on(nodes, *allowed)
+            nodes.line.run(*way, "--preview")
+    assert "mail" not in nodes.line.run("resource", "list")
+
+
+def test_running_virtual_machine_is_taken_over_only_where_its_group_must_start(nodes: TwoNodes) -> None:
     through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
     add = ("add", "mail", "--vm", "/etc/mail.xml", "--preview", *through)
-    for world, is_off in zip(nodes.worlds, (True, False), strict=True):
-        world.checks["virtual_machine"] = check("not_running", "it is off", "domain", passed=is_off)
-    for more in ((), ("--preferred", "node1"), ("--preferred", "node2", "--possible-owner", "node1")):
-        assert "runs on node2 already" in nodes.line.run(*add, *more, status=2)
+    run_machine_on(nodes, 2)
+    for more in ((), ("--preferred", "node1,node2"), ("--preferred", "node2", "--possible-owner", "node1")):
+        assert "[runs_already" in nodes.line.run(*add, *more, status=2)
     nodes.line.run(*add, "--preferred", "node2")
+    nodes.line.run("node", "pause", "node2")
+    assert "[runs_already" in nodes.line.run(*add, "--preferred", "node2", status=2)
 
 
-def test_add_starts_no_virtual_machine_while_a_node_is_silent(nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(nodes.worlds[1], "check_node", lambda _: asyncio.Event().wait())
-    through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
-    assert "node2 [may_run_already" in nodes.line.run("add", "mail", "--vm", "/etc/mail.xml", *through, status=2)
+def test_no_virtual_machine_is_created_while_a_node_stays_silent(
+    nodes: TwoNodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    answers = list[NodeAnswer]()
+
+    async def answer_late(_: NodeQuestion) -> NodeAnswer | None:
+        return (answers.pop() if answers else None) if next(turns) % 2 else None
+
+    turns = itertools.count()
+    monkeypatch.setattr(nodes.worlds[1], "check_node", answer_late)
+    ways = ways_to_a_machine(nodes, tmp_path)
+    for way in ways:
+        assert "node2 [may_run_already" in nodes.line.run(*way, status=2), way
+    answers.append(NodeAnswer())
+    turns = itertools.count()
+    nodes.line.run(*ways[-1])  # the node answers the second question

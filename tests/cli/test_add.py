@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from in_memory.command_line import CommandLine
 
+from quorate.model import keys
+from quorate.model.membership import MemberRecord
 from quorate.output.service_templates import TEMPLATES, Template, command_of
 
 ANSWERS = {
@@ -39,6 +41,8 @@ def resources_of(line: CommandLine, group: str) -> dict[str, dict[str, object]]:
 def test_command_that_the_console_shows_makes_the_same_service(
     line: CommandLine, template: Template, tmp_path: Path
 ) -> None:
+    for node in (2, 3) if template.key == "vm" else ():  # every node that is up must say that the machine is off
+        line.do(line.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
     given = {one.name: ANSWERS.get(one.name, "nginx") for one in template.questions}
     answers = {**given, "template": template.key, "start": "no", "node:node2": "first"}
     command = command_of(answers)

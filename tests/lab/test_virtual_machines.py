@@ -92,7 +92,7 @@ def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> No
 
 def test_machine_that_runs_already_is_not_added_on_another_node(lab: Lab) -> None:
     refused = quorate(lab, 1, "add", "twice", "--vm", f"{SHARED_POINT}/guest.xml", "domain=guest")
-    assert "this runs on node2 already" in refused.stderr
+    assert "already runs on node2" in refused.stderr
 
 
 def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) -> None:

@@ -9,7 +9,7 @@ from quorate.model.base import replace
 if TYPE_CHECKING:
     from quorate.cli.session import Session
     from quorate.model.problems import Problem
-    from quorate.schema.can_run import CanRunAnswer, CanRunRequest
+    from quorate.schema.can_run import CanRunRequest
     from quorate.schema.changes import ChangeResponse
 
 NODES_LIMIT_S: Final = 4.0
@@ -24,32 +24,6 @@ def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> Change
     return replace(changed, warnings=(*found, *others))
 
 
-def refuse_second_copy(session: Session, question: CanRunRequest, preferred: str) -> None:
-    """Raise Refused if a new resource runs already, or if a node that is up does not say whether it does.
-
-    The resource may run on the node `preferred` alone, if this node will take it over.
-    """
-    from quorate.model.problems import Refused, error
-    from quorate.model.resources.node_check import NOT_RUNNING
-    from quorate.schema.objects import NodeView
-
-    answer = _ask(session, replace(question, possible_owners=()))
-    if answer.silent:
-        raise Refused([error("may_run_already", nodes=", ".join(answer.silent))])
-    nodes = [node for one in answer.checks if one.code == NOT_RUNNING for node in one.failed_on]
-    may_own = not question.possible_owners or preferred in question.possible_owners
-    if nodes == [preferred] and may_own and session.fetch(NodeView, "nodes", preferred).state == "up":
-        return
-    if nodes:
-        raise Refused([error("runs_already", nodes=", ".join(nodes))])
-
-
-def _ask(session: Session, question: CanRunRequest) -> CanRunAnswer:
-    from quorate.schema.can_run import CanRunAnswer
-
-    return session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
-
-
 def node_warnings(session: Session, question: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:
     """Ask the nodes if they could run a resource. Return what they lack.
 
@@ -59,9 +33,10 @@ def node_warnings(session: Session, question: CanRunRequest, *, needs_address: b
     from quorate.client.errors import NotNow, OutcomeUnknown
     from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE
+    from quorate.schema.can_run import CanRunAnswer
 
     try:
-        answer = _ask(session, question)
+        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_LIMIT_S)
     except (Refused, NotNow, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.silent else ():

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from quorate.api.call import Call
 from quorate.control.execution.executor import TemporarilyRefused
+from quorate.control.groups.second_copy import Copies
 from quorate.control.groups.tried_values import tried_values, value_problems
 from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
@@ -15,7 +16,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
-from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import NOT_RUNNING, NodeAnswer, NodeQuestion
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
@@ -27,8 +28,8 @@ FIRST_ANSWER_LIMIT_S: Final = 2.0
 """The longest wait for the first answer, in seconds. A busy machine needs a second to start the process for it."""
 OTHERS_LIMIT_S: Final = 1.0
 """So many seconds after the first answer, nobody waits for the other nodes any more."""
-TRIALS: Final = 3
-"""So often a node is asked to try new properties, if it does not answer in time."""
+ATTEMPTS: Final = 3
+"""So often a change asks a node that does not answer in time."""
 
 
 async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
@@ -52,7 +53,7 @@ async def objections_to_values(
     question = NodeQuestion(type=manifest.name, properties=values)
     owners = possible_nodes(view, present) if present is not None else sorted(view.nodes)
     answers: dict[int, NodeAnswer | None] = dict.fromkeys(owners)
-    for _ in range(TRIALS):
+    for _ in range(ATTEMPTS):
         silent = [view.nodes[node].record for node in owners if answers[node] is None and node in view.authority.up()]
         answers |= await _ask_nodes(call, question, silent)
     return value_problems(view, manifest, answers, is_new=present is None)
@@ -96,6 +97,24 @@ async def objections_of_nodes(
     if "unit_usable" in nowhere:
         return [error("unit_usable_on_no_node", where="type", override="--ignore-agent", found=nowhere["unit_usable"])]
     return objections
+
+
+async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
+    """Ask all nodes that are up if a new resource runs there already. Ask only if it must not run twice."""
+    manifest = await in_thread(call.context.types.find, new.type)
+    if manifest is None or not manifest.must_not_run_twice:
+        return Copies()
+    found_on, silent = set[str](), None
+    for _ in range(ATTEMPTS):
+        try:
+            answer = await can_run(replace(call, body=replace(new, possible_owners=())))
+        except Refused:  # the change reports what is wrong with the request
+            return Copies()
+        found_on.update(node for one in answer.checks if one.code == NOT_RUNNING for node in one.failed_on)
+        silent = tuple(node for node in answer.silent if silent is None or node in silent)
+        if not silent:
+            break
+    return Copies(tuple(sorted(found_on)), silent or ())
 
 
 async def _answers_in_time(

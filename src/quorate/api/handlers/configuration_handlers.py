@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quorate.api.call import Call, Command, NoInput
-from quorate.api.handlers.can_run_handlers import objections_of_nodes, objections_to_values
+from quorate.api.handlers.can_run_handlers import objections_of_nodes, objections_to_values, running_copies
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
 from quorate.control.configuration.commands import FileInput
@@ -16,6 +16,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import ReadContext, as_of, copy_context, not_formed, run_in_thread
+from quorate.control.groups.second_copy import Copies
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -24,7 +25,7 @@ from quorate.model.resources.names import full_name
 from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunRequest
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest, ConfigurationText
+from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
 from quorate.wire.configuration_file import FileContent, write_file
 
 MAX_PLANS: Final = 5
@@ -88,13 +89,25 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
                 ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
-    given = FileInput(wanted, not content.problems, call.body.secrets, objections, absent)
+    given = FileInput(wanted, not content.problems, call.body.secrets, objections, absent, await _copies(call, wanted))
     for _ in range(MAX_PLANS):
         try:
             return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)
         except _PlanOutdated:
             continue
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
+
+
+async def _copies(call: Call[ConfigurationRequest], wanted: Configuration) -> dict[str, Copies]:
+    """Return where the new resources of a file run already, by `GROUP/NAME`."""
+    view, found = call.context.view, dict[str, Copies]()
+    for group_name, group in wanted.groups.items():
+        spec = view.find(view.groups, group_name)
+        for name, entry in group.resources.items():
+            if spec is None or view.member(spec.id, name) is None:
+                new = CanRunRequest(type=entry.type, name=name, properties=entry.properties)
+                found[full_name(group_name, name)] = await running_copies(call, new)
+    return found
 
 
 def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:

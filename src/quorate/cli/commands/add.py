@@ -72,7 +72,7 @@ def add(
       quorate add web --unit nginx --address 192.0.2.10/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
-    from quorate.cli.node_checks import node_warnings, refuse_second_copy, with_findings
+    from quorate.cli.node_checks import node_warnings, with_findings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.output.service_templates import NODE, changes_of
@@ -85,10 +85,7 @@ def add(
     owners = split_names(possible_owner)
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, properties, secrets)
-    questions = [question_about(one) for one in resources]
-    if template.key == "vm" and not no_start:
-        refuse_second_copy(session, questions[-1], next(iter(split_names(preferred)), ""))
-    found = tuple(one for question in questions for one in node_warnings(session, question, needs_address=True))
+    found = tuple(one for new in resources for one in node_warnings(session, question_about(new), needs_address=True))
     if not (no_start or session.preview):
         is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
         session.wait_s = FIRST_START_S if is_usual else session.timeout_s

@@ -16,6 +16,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.secret_values import add_missing_secret_names
 from quorate.control.execution.specifications import known_record
+from quorate.control.groups.second_copy import Copies
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue, replace
@@ -47,6 +48,8 @@ class FileInput(LocalValue):
     """What the types of resources have against the properties in the file, by `GROUP/NAME`."""
     absent_agents: frozenset[str] = frozenset()
     """The fence agents that this node does not have."""
+    copies: Mapping[str, Copies] = {}
+    """Where new resources run already, by `GROUP/NAME`."""
 
 
 class FileCommands:

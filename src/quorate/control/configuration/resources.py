@@ -72,7 +72,8 @@ def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
             possible_owners=entry.possible_owners,
         )
         objections, later = commands.given.objections.get(member.full_name, ()), set(entry.secrets) - secrets.keys()
-        create = partial(resource_definition.create_resource, objections=objections, later_secrets=later)
+        copies = commands.given.copies.get(member.full_name)
+        create = partial(resource_definition.create_resource, objections=objections, later_secrets=later, copies=copies)
         is_made = commands.create(member.name, path, create, new)
         return (settings,) if is_made else None
     manifest = commands.types.find(entry.type)

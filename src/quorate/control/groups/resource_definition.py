@@ -25,6 +25,7 @@ from quorate.control.groups.dependencies import (
     resource_cycle_problems,
 )
 from quorate.control.groups.requirements import clear_secret_problems, instance_problems
+from quorate.control.groups.second_copy import Copies, second_copy_problems
 from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
@@ -107,10 +108,12 @@ def create_resource(
     *,
     objections: Iterable[Problem] = (),
     later_secrets: Collection[str] = (),
+    copies: Copies | None = None,
 ) -> Change[ChangeResult]:
     """Create a resource. If its group should be online, the resource comes online at once.
 
     `later_secrets` has the names of secret properties whose values are set later, although the type may require them.
+    `copies` says where the resource runs already.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *objections]
     group = find_group(view, request.group, problems)
@@ -139,6 +142,7 @@ def create_resource(
         expression = read_dependency(view, request.depends_on, group.id, change_context.id, request.name, problems)
         after = read_start_order(view, request.starts_after, group.id, change_context.id, problems)
         problems += resource_cycle_problems(view, group.id, change_context.id, request.name, expression, after)
+        problems += second_copy_problems(view, group, owners, copies) if copies is not None else []
     if group is None or manifest is None or has_errors(problems):
         raise Refused(problems)
     plain = ResourceSpec(

@@ -152,15 +152,15 @@ PROBLEMS: Final[Messages] = {
         remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
     ),
     "runs_already": Message(
-        "nothing was created, because this runs on {nodes} already, and a start on another node would run it twice",
+        "the resource already runs on {nodes}, and the cluster could start it a second time on another node",
         cause="Before a start, only the chosen node looks for a copy that the cluster has not started.",
-        remedy="shut it down first. Or, if it runs on one node that is not paused, take it over there: add "
-        "--preferred NODE already_running_action=adopt",
+        remedy="shut it down first. To take it over instead, set already_running_action=adopt, and put its group on "
+        "that node: --preferred NODE for a new group, quorate group move for an existing one",
     ),
     "may_run_already": Message(
-        "nothing was created, because these nodes have not said in time whether it runs there already: {nodes}",
+        "the resource may be running already: there was no answer from {nodes}",
         cause="A virtual machine that runs twice can destroy its disks. A busy node can need too long for its answer.",
-        remedy="run the command again",
+        remedy="try again",
     ),
     "node_check_failed": Message(
         "the resource may fail to start: {finding}",

@@ -10,7 +10,7 @@ from quorate.model.resources.properties import PropertyValue
 PATH_SAFE: Final = "path_safe"
 """The code of the check that no ordinary user can change a path that root uses."""
 NOT_RUNNING: Final = "not_running"
-"""The code of the check that the resource does not run on a node already. `quorate add` then starts it on no other."""
+"""The code of the check that the resource does not run on a node already. See `Manifest.must_not_run_twice`."""
 VALUES_WORK: Final = "values_work"
 """The code of the check that the program of the resource accepts its properties. See `Manifest.tries_values`."""
 

@@ -135,6 +135,11 @@ class Manifest(Value, frozen=True, kw_only=True):
         return "lease" if ENDED_BY_KERNEL.issuperset(self.handle_kinds) else "watchdog"
 
     @property
+    def must_not_run_twice(self) -> bool:
+        """Return True if a resource can run outside the cluster, and a second copy would endanger its data."""
+        return self.can_adopt and self.stop_failure_endangers_data
+
+    @property
     def changes_more(self) -> bool:
         """Return True if resources change their node in ways that only the code of the type can undo."""
         return not (ENDED_BY_KERNEL | {"file_system"}).issuperset(self.handle_kinds)

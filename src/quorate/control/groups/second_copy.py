@@ -1,0 +1,44 @@
+"""Refuse a new resource, such as a virtual machine, that the cluster would start although it runs somewhere already.
+
+Before a start, only the chosen node looks for a running copy. So all nodes are asked before the resource is created.
+"""
+
+from __future__ import annotations
+
+from quorate.control.execution.group_state import assignment_of
+from quorate.core.cluster_view import ClusterView
+from quorate.core.placement.choose import choose
+from quorate.core.reasons import node_name
+from quorate.model.base import LocalValue
+from quorate.model.problems import Problem, error
+from quorate.model.resources.workload import GroupSpec
+from quorate.model.shown_text import listed
+
+
+class Copies(LocalValue):
+    """Names the nodes on which a new resource runs already, and the nodes that are up but have not answered."""
+
+    found_on: tuple[str, ...] = ()
+    silent: tuple[str, ...] = ()
+
+
+def second_copy_problems(view: ClusterView, group: GroupSpec, owners: tuple[int, ...], copies: Copies) -> list[Problem]:
+    """Return a problem unless the resource is off, or runs only on the node that will start it.
+
+    `owners` has the possible owners of the resource.
+    """
+    if copies.silent:
+        return [error("may_run_already", nodes=listed(copies.silent))]
+    if not copies.found_on or copies.found_on == (_certain_owner(view, group, owners),):
+        return []
+    return [error("runs_already", where="possible_owners", nodes=listed(copies.found_on))]
+
+
+def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:
+    """Return the owner of a group, or the first preferred owner of a new group. Return "" if it may start elsewhere."""
+    assignment = assignment_of(view, group.id)
+    node = assignment.owner if assignment is not None else next(iter(group.preferred_owners), 0)
+    others = frozenset(view.nodes) - {node} if assignment is not None else frozenset[int]()
+    best, _ = choose(view, group, "place", without=others, runs=True)
+    stays = view.intent(group.id).move is None and (not owners or node in owners)
+    return node_name(view, node) if stays and best is not None and best.node == node else ""
