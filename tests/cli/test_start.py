@@ -159,4 +159,5 @@ def test_everyday_command_loads_only_what_it_needs(line: CommandLine, words: str
     loaded = set(listed.decode().splitlines()[-1].split()).difference(at_start)
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= LIBRARIES
     assert loaded.isdisjoint(SLOW), loaded.intersection(SLOW)
+    assert " set " in words or "quorate.model.common_properties" not in loaded
     assert sum(name.startswith("quorate.") for name in loaded) <= MOST_OWN_MODULES

@@ -6,15 +6,14 @@ fast.
 
 from __future__ import annotations
 
-import importlib
 import sys
 from collections.abc import Sequence
 from typing import Any
 
 import click
 
-from quorate.cli.completion import complete_names
 from quorate.cli.exit_statuses import Exit
+from quorate.cli.loading import load_command, prepare
 from quorate.cli.session import Session
 from quorate.cli.terminal import replace_unprintable_characters, say
 from quorate.runtime.overriding import override
@@ -57,19 +56,6 @@ PLACES = {
     **{noun: f"access:{noun}" for noun in ("user", "console", "token")},
 }
 """The module and the name of each command for which they differ from its noun."""
-
-
-def prepare(command: click.Command) -> None:
-    r"""Let the shell complete names, and click print examples line by line. Do the same for all subcommands.
-
-    Click does not join the lines of a paragraph after a backspace character. A raw docstring has `\b` instead.
-    """
-    complete_names(command)
-    if command.help:
-        command.help = command.help.replace("\\b\n", "\b\n")
-    if isinstance(command, click.Group):
-        for subcommand in command.commands.values():
-            prepare(subcommand)
 
 
 class LazyNouns(click.Group):
@@ -116,11 +102,7 @@ class LazyNouns(click.Group):
         if cmd_name not in NOUNS:
             return None
         own = cmd_name.replace("-", "_")
-        module, _, name = PLACES.get(cmd_name, f"{own}:{own}").partition(":")
-        command = getattr(importlib.import_module(f"quorate.cli.commands.{module}"), name)
-        assert isinstance(command, click.Command)
-        prepare(command)
-        return command
+        return load_command(PLACES.get(cmd_name, f"{own}:{own}"))
 
     @override
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

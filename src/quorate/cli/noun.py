@@ -6,8 +6,12 @@ every command accepts `NAME=VALUE` with and without the option.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 import click
 
+from quorate.cli.loading import load_command
 from quorate.runtime.overriding import override
 
 
@@ -46,6 +50,20 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
 
 
 class Noun(click.Group):
-    """A noun whose commands take properties."""
+    """A noun whose commands take properties. It loads the verbs in `places` when they are used."""
 
     command_class: type[click.Command] | None = PropertyCommand
+
+    def __init__(self, *given: Any, places: Mapping[str, str] | None = None, **named: Any) -> None:  # noqa: ANN401 - as click has it
+        super().__init__(*given, **named)
+        self._places = places or {}
+
+    @override
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return the names of all verbs."""
+        return sorted((*super().list_commands(ctx), *self._places))
+
+    @override
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Return the command of a verb."""
+        return load_command(self._places[cmd_name]) if cmd_name in self._places else super().get_command(ctx, cmd_name)

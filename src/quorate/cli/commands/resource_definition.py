@@ -1,0 +1,275 @@
+"""The commands `quorate resource create`, `set` and `copy`.
+
+Each common property has its own option, whose name is the name of the property in Quorate or in WSFC. The properties of
+a resource type are set with `--set`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from quorate.cli.node_checks import node_warnings, with_findings
+from quorate.cli.noun import PropertyCommand
+from quorate.cli.property_values import given_properties
+from quorate.cli.resource_settings import common_options, finder_of, finder_of_type, resource_properties
+from quorate.cli.secret_files import secret_file_option
+from quorate.cli.session import (
+    Session,
+    changes,
+    ignore_agent,
+    not_empty,
+    parse_pairs,
+    split_names,
+)
+
+if TYPE_CHECKING:
+    from quorate.model.problems import Problem
+
+
+@click.command(cls=PropertyCommand)
+@click.argument("name", metavar="RESOURCE")
+@click.option("--group", required=True, metavar="GROUP", help="Put the resource into this group.")
+@click.option(
+    "--type",
+    "type_name",
+    required=True,
+    metavar="TYPE",
+    help="Use this resource type, for example ip_address. `quorate type list` lists all types.",
+)
+@click.option(
+    "--set",
+    "properties",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a property of the resource or of its type, for example user=root. Repeat the option for more properties.",
+)
+@secret_file_option
+@click.option(
+    "--depends-on",
+    default="",
+    metavar="EXPRESSION",
+    help='Run the resource only while these resources are online, for example "address and (disk1 or disk2)".',
+)
+@click.option(
+    "--possible-owner",
+    "owners",
+    multiple=True,
+    callback=not_empty,
+    metavar="NODE",
+    help="Let the resource run only on this node. Repeat the option for more nodes. Default: all nodes.",
+)
+@click.option(
+    "--starts-after",
+    "after",
+    multiple=True,
+    callback=not_empty,
+    metavar="OTHER",
+    help="If resource OTHER starts, too, start OTHER first. Unlike with --depends-on, OTHER need not be online. "
+    "Repeat the option for more resources.",
+)
+@ignore_agent
+@common_options
+@changes
+def create(
+    session: Session,
+    /,
+    name: str,
+    group: str,
+    type_name: str,
+    properties: tuple[str, ...],
+    secrets: tuple[str, ...],
+    depends_on: str,
+    owners: tuple[str, ...],
+    after: tuple[str, ...],
+    ignore_agent: bool,
+    **common: str | None,
+) -> None:
+    r"""Create a resource in a group.
+
+    If the group is online, the resource starts at once. If one value is wrong, nothing is created.
+
+    \b
+    Example:
+      quorate resource create site --group web --type generic_application \
+        --set command_line=/usr/local/bin/site --set user=www-data
+    """
+    from quorate.schema.can_run import question_about
+    from quorate.schema.resources import NewResource
+
+    private, shared = resource_properties(properties, secrets, common, finder_of_type(session, type_name))
+    request = NewResource(
+        name=name,
+        group=group,
+        type=type_name,
+        properties=private,
+        secrets=tuple(parse_pairs("--secret-file", secrets)),
+        common=shared,
+        depends_on=depends_on,
+        possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
+        starts_after=tuple(entry for names in after for entry in split_names(names)),
+    )
+    found = node_warnings(session, question_about(request))
+    changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
+    session.finish(with_findings(changed, found), "created")
+
+
+@click.command("set", cls=PropertyCommand)
+@click.argument("name", metavar="RESOURCE")
+@click.option(
+    "--set",
+    "properties",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a property of the resource or of its type. `NAME=` restores the default. Repeat the option for more "
+    "properties.",
+)
+@secret_file_option
+@click.option(
+    "--depends-on",
+    default=None,
+    metavar="EXPRESSION",
+    help='Replace all dependencies of the resource, for example with "address,disk". An empty text removes them.',
+)
+@click.option(
+    "--possible-owner",
+    "owners",
+    multiple=True,
+    callback=not_empty,
+    metavar="NODE",
+    help="Let the resource run only on this node, instead of the present nodes. Repeat the option for more nodes. "
+    "`any`: all nodes.",
+)
+@click.option(
+    "--starts-after",
+    "after",
+    multiple=True,
+    callback=not_empty,
+    metavar="OTHER",
+    help="If resource OTHER starts, too, start OTHER first. Replaces the present start order; `nothing`: no order. "
+    "Repeat the option for more resources.",
+)
+@ignore_agent
+@common_options
+@changes
+def set_properties(
+    session: Session,
+    /,
+    name: str,
+    properties: tuple[str, ...],
+    secrets: tuple[str, ...],
+    depends_on: str | None,
+    owners: tuple[str, ...],
+    after: tuple[str, ...],
+    ignore_agent: bool,
+    **common: str | None,
+) -> None:
+    r"""Change properties and dependencies of a resource.
+
+    Settings that you do not give stay the same. An empty value restores the default of a property. If one value is
+    wrong, nothing is changed. If a change takes effect only when the resource starts again, the command prints a
+    warning.
+
+    \b
+    Example:
+      quorate resource set site --restart-threshold 5 --possible-owner node1,node2
+    """
+    from quorate.schema.can_run import CanRunRequest
+    from quorate.schema.objects import ResourceView
+    from quorate.schema.resources import ResourceChange
+
+    named = tuple(entry for owner in owners for entry in split_names(owner))
+    order = tuple(entry for names in after for entry in split_names(names))
+    present = session.fetch(ResourceView, "resources", name)
+    find = finder_of_type(session, present.type)
+    private, shared = resource_properties(properties, secrets, common, find)
+    request = ResourceChange(
+        properties=private,
+        secrets=tuple(parse_pairs("--secret-file", secrets)),
+        common=shared,
+        depends_on=depends_on,
+        possible_owners=None if not owners else () if named == ("any",) else named,
+        starts_after=None if not after else () if order == ("nothing",) else order,
+    )
+    given = {known.name if (known := find(key)) else key: value for key, value in private.items()}
+    found: tuple[Problem, ...] = ()
+    if places := {f"properties.{key}" for key, value in given.items() if value != present.properties.get(key)}:
+        asked = present.possible_owners if request.possible_owners is None else request.possible_owners
+        question = CanRunRequest(
+            type=present.type, name=present.name, properties=present.properties | given, possible_owners=asked
+        )
+        # The other values can be in use by the resource itself, as its address is. But a path can become unsafe through
+        # another value, such as `user`.
+        found = tuple(
+            one
+            for one in node_warnings(session, question)
+            if one.where in places or not one.where or one.code == "path_unsafe_on_nodes"
+        )
+    changed = session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent)
+    session.finish(with_findings(changed, found), "changed")
+
+
+@click.command(cls=PropertyCommand)
+@click.argument("name", metavar="RESOURCE")
+@click.argument("new_name", metavar="NEW_NAME")
+@click.option(
+    "--group",
+    default="",
+    callback=not_empty,
+    metavar="GROUP",
+    help="Put the copy into this group. The resources that the original depends on are then copied, too. Default: the "
+    "group of the original.",
+)
+@click.option(
+    "--with-dependencies",
+    is_flag=True,
+    help="Also copy the resources that the original depends on. By default, original and copy depend on the same "
+    "resources.",
+)
+@click.option(
+    "--call",
+    "names",
+    multiple=True,
+    metavar="OLD=NEW",
+    help="If resource OLD is copied, too, name its copy NEW. Repeat the option for more resources. Default: "
+    "OLD, or NEW_NAME-OLD if the group has this name already.",
+)
+@click.option(
+    "--set",
+    "properties",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a property of the copy to another value than in the original. Repeat the option for more properties.",
+)
+@changes
+def copy(
+    session: Session,
+    name: str,
+    new_name: str,
+    group: str,
+    with_dependencies: bool,
+    names: tuple[str, ...],
+    properties: tuple[str, ...],
+) -> None:
+    r"""Copy a resource, with its properties and dependencies.
+
+    The copy is offline, even if its group is online. If both resources would use the same address or folder, change the
+    properties of the copy before you start the copy. The copy has the same checkpoints, but not their saved files.
+
+    \b
+    Example:
+      quorate resource copy site site2 --set user=www-data
+    """
+    from quorate.schema.resources import CopyRequest
+
+    request = CopyRequest(
+        name=new_name,
+        group=group,
+        with_dependencies=with_dependencies,
+        names=parse_pairs("--call", names, "OLD=NEW"),
+        properties=given_properties("--set", properties, finder_of(session, name)) if properties else {},
+    )
+    session.finish(
+        session.change("POST", "resources", name, "copy", body=request), f"created as a copy of {name}; it is offline"
+    )
