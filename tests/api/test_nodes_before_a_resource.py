@@ -70,9 +70,9 @@ def test_resource_is_refused_if_its_systemd_unit_exists_on_no_node(nodes: TwoNod
     through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
     applied = nodes.line.run("apply", "-f", str(file), *through, status=2)
     for printed in (applied, create(nodes, unit, status=2)):
-        assert "no-such.service exists on no node that is up [unit_on_no_node at" in printed
+        assert "no-such.service does not exist on any node that is up [unit_on_no_node at" in printed
     assert "shop" not in nodes.line.run("resource", "list")
-    assert "the unit exists on no node" in create(nodes, unit, "--ignore-agent", "--preview")
+    assert "the unit does not exist on any node" in create(nodes, unit, "--ignore-agent", "--preview")
     nodes.worlds[1].checks[unit] = check("unit_exists", "the unit exists", "type", passed=True)
     assert "unit_on_no_node" in create(nodes, unit, "--possible-owner", "node1", status=2)
     printed = create(nodes, unit)
@@ -135,10 +135,10 @@ def test_add_changes_nothing_if_no_node_can_have_the_address(nodes: TwoNodes) ->
     through = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}")
     add = ("add", "shop", "--program", "/bin/true", "user=root", "--address", "192.0.2.10/24", "--no-start", *through)
     for world in nodes.worlds:
-        world.checks["ip_address"] = check("interface_exists", "an interface works", "address", passed=False)
-    assert "an interface works on no node that is up [address_on_no_node" in nodes.line.run(*add, status=2)
+        world.checks["ip_address"] = check("interface_exists", "there is an interface", "address", passed=False)
+    assert "there is no interface on any node that is up [address_on_no_node" in nodes.line.run(*add, status=2)
     assert "shop" not in nodes.line.run("group", "list")
-    nodes.worlds[1].checks["ip_address"] = check("interface_exists", "an interface works", "address", passed=True)
+    nodes.worlds[1].checks["ip_address"] = check("interface_exists", "there is an interface", "address", passed=True)
     nodes.line.run(*add)
 
 

@@ -29,6 +29,7 @@ ANSWERS = {
     "folder": "/srv/data/public",
     "clients": "10.77.9.0/24",
     "password": "nobody guesses this",
+    "users": "ann=nobody guesses this",
     "start": "no",
 }
 
@@ -37,17 +38,23 @@ def resources_of(line: CommandLine, group: str) -> dict[str, dict[str, object]]:
     return {one["name"]: one for one in json.loads(line.run("group", "show", group, "--json"))["resources"]}
 
 
+def leave_one_node_up(line: CommandLine) -> None:
+    """Only node1 answers here, and every node that is up must say that a new virtual machine is off."""
+    for node in (2, 3):
+        line.do(line.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
+
+
 @pytest.mark.parametrize("template", [one for one in TEMPLATES if one.key != "agent"], ids=lambda one: one.key)
 def test_command_that_the_console_shows_makes_the_same_service(
     line: CommandLine, template: Template, tmp_path: Path
 ) -> None:
-    for node in (2, 3) if template.key == "vm" else ():  # every node that is up must say that the machine is off
-        line.do(line.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
+    if template.key == "vm":
+        leave_one_node_up(line)
     given = {one.name: ANSWERS.get(one.name, "nginx") for one in template.questions}
     answers = {**given, "template": template.key, "start": "no", "node:node2": "first"}
     command = command_of(answers)
     assert ANSWERS["password"] not in command
-    (tmp_path / "password").write_text(ANSWERS["password"])
+    (tmp_path / "password").write_text(given.get("users", ANSWERS["password"]))
     (tmp_path / "password").chmod(0o600)
     line.run(*shlex.split(command.replace("=FILE", f"={tmp_path}/password"))[1:])
     made = resources_of(line, "web")
@@ -55,7 +62,8 @@ def test_command_that_the_console_shows_makes_the_same_service(
     for wanted in template.resources(answers):
         properties = made[wanted.name]["properties"]
         assert isinstance(properties, dict)
-        assert {**wanted.properties, "password": None}.items() <= {**properties, "password": None}.items()
+        secrets = {"password": None, "users": None}
+        assert (wanted.properties | secrets).items() <= (properties | secrets).items()
         assert made[wanted.name]["depends_on"] == wanted.depends_on
 
 
@@ -116,3 +124,66 @@ def test_wrong_input_gets_all_its_problems_and_creates_nothing(line: CommandLine
     shown = line.run("add", "web", *words.split(), status=2)
     assert [one for one in said if one not in shown] == [], shown
     assert json.loads(line.run("group", "list", "--json"))["groups"] == []
+
+
+def test_refused_service_is_not_announced(line: CommandLine) -> None:
+    assert "creating" not in line.run("add", "web", "--program", "/bin/true", status=2)
+    assert "--disk, --address" in line.run("add", "web", status=2)
+
+
+def test_service_that_needs_a_watchdog_or_a_fence_device_gets_a_warning(line: CommandLine) -> None:
+    line.run("add", "files", "--disk", "/dev/disk/by-id/one", "--mount-point", "/srv/data", "--no-start")
+    assert "[watchdog_missing at group.files]" in line.printed[-1]
+    line.run("add", "web", "--program", "/bin/sleep 9", "user=nobody", "--no-start")
+    assert "watchdog" not in line.printed[-1]
+
+
+def test_address_of_another_group_or_of_a_copy_gets_only_a_warning(line: CommandLine) -> None:
+    line.run("add", "web", "--address", "10.77.9.100/24", "--no-start")
+    line.run("add", "shop", "--address", "10.77.9.100/24", "--no-start")
+    assert "[value_in_use" in line.printed[-1]
+    line.run("resource", "copy", "web/address", "second")
+    assert "[value_in_use" in line.printed[-1]
+    line.run("resource", "set", "second", "prefix_length=25")
+
+
+def test_history_of_a_group_has_the_changes_of_its_resources(line: CommandLine) -> None:
+    for group in ("web", "shop"):
+        line.run("add", group, "--program", "/bin/sleep 9", "user=nobody", "--no-start")
+        line.run("resource", "set", f"{group}/server", "user=daemon")
+    shown = line.run("history", "list", "--object", "web")
+    assert "user=daemon" in shown
+    assert "shop" not in shown
+
+
+def test_whole_file_of_tsig_keygen_is_refused_as_a_key(line: CommandLine, tmp_path: Path) -> None:
+    line.run("group", "create", "web")
+    words = "resource create www --group web --type network_name name=a.test address=192.0.2.7 server=192.0.2.53"
+    create = (*words.split(), "key_name=k", "--secret-file", f"key={tmp_path}/key")
+    (tmp_path / "key").write_text('key "k" {\n\talgorithm hmac-sha256;\n\tsecret "c2VjcmV0MQ==";\n};\n')
+    refused = line.run(*create, status=2)
+    assert "only the text after `secret`" in refused
+    assert "c2VjcmV0MQ" not in refused
+    (tmp_path / "key").write_text("c2Vj cmV0MQ==\n")
+    line.run(*create)
+
+
+@pytest.mark.parametrize(
+    ("made", "changed", "waits"),
+    [
+        ("virtual_machine domain=a definition=/a.xml", "migrate_to=qemu+ssh://{node}/system", False),
+        ("virtual_machine domain=a definition=/a.xml", "definition=/b.xml", True),
+        ("scheduled_job schedule=@daily command_line=/bin/true user=nobody", "schedule=@hourly", True),
+    ],
+)
+def test_set_says_if_a_value_counts_only_from_the_next_start(
+    line: CommandLine, made: str, changed: str, waits: bool
+) -> None:
+    leave_one_node_up(line)
+    line.run("group", "create", "web")
+    line.run("resource", "create", "server", "--group", "web", "--type", *made.split())
+    line.do(line.world.assign("web", 1))
+    line.run("group", "start", "web")
+    line.do(line.world.report_desired_states("web"))
+    line.run("resource", "set", "server", changed)
+    assert ("only after its next start" in line.printed[-1]) == waits

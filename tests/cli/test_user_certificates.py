@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 import shutil
 import stat
@@ -27,7 +28,9 @@ def line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[CommandLin
 
 def test_user_certificate_is_written_to_a_new_folder_listed_and_revoked(line: CommandLine, tmp_path: Path) -> None:
     folder = tmp_path / "alpha-ann"
-    assert "with the role operator until" in line.run("user", "certificate", "ann", "--role", "operator")
+    made = line.run("user", "certificate", "ann", "--role", "operator")
+    assert re.search("with the role operator until [0-9-]+ [0-9:]+ UTC", made)
+    assert not re.search("[0-9]T[0-9]", line.run("user", "list"))
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     profile = decode((folder / "profile.json").read_bytes(), Profile)
     assert profile.endpoints[:3] == tuple(f"https://127.0.1.{node}:7400" for node in (1, 2, 3))
@@ -74,7 +77,7 @@ def test_status_warns_before_a_certificate_expires(
     assert problems(line) == []
     line.world.now_s += 2
     (problem,) = problems(line)
-    assert "ann expires at" in problem["what"]
+    assert re.search("ann expires at [0-9-]+ [0-9:]+ UTC", problem["what"])
     if int(days) >= 120:
         assert problem["remedy"] == "the next quorate command of ann over the network renews it"
     else:

@@ -125,7 +125,7 @@ def test_unit_that_the_machine_needs_is_refused(lab: Lab) -> None:
         done = quorate(lab, 1, "resource", "create", "needed", "--group", "clock", "--type", f"systemd:{name}")
         assert "must run on every node" in done.stderr
     done = quorate(lab, 1, "resource", "create", "wrong", "--group", "clock", "--type", "systemd:clok", "--preview")
-    assert "the systemd unit clok.service exists on no node" in done.stdout + done.stderr
+    assert "the systemd unit clok.service does not exist on any node" in done.stdout + done.stderr
     done = quorate(lab, 1, "resource", "create", "again", "--group", "clock", "--type", "systemd:clock.service")
     assert "clock" in done.stderr
     assert done.returncode == 2

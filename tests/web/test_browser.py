@@ -342,7 +342,7 @@ async def test_node_that_lacks_the_program_is_named_while_somebody_types(window:
     await window.open("/make/service?step=2&template=program")
     await page.get_by_label("Command").fill("/opt/shop")
     await page.get_by_label("User").press_sequentially("root")
-    await expect(page.locator("#says-command_line")).to_contain_text("is installed on no node")
+    await expect(page.locator("#says-command_line")).to_contain_text("is not installed on any node")
     await expect(page.get_by_label("User")).to_be_focused()
     await page.get_by_label("Name").fill("shop")
     await page.keyboard.press("Enter")

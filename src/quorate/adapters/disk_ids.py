@@ -14,7 +14,7 @@ PROGRAM_LIMIT_S: Final = 60.0
 
 
 def read_tag(device: str, tag: str) -> str:
-    """Return the `UUID` or the `TYPE` of what a block device contains now, or "" if it has none.
+    """Return a tag of what a block device contains now, such as `UUID` or `TYPE`, or "" if it has none.
 
     Raises OSError. It waits for the disk without a limit, so call it in a thread.
     """

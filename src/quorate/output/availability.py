@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from quorate.model.shown_text import counted, readable
 from quorate.output.page import Page, Section, Table
+from quorate.output.times import HOUR_S
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
 
 
@@ -22,6 +23,8 @@ def availability_page(found: AvailabilityList) -> Page:
 
 def percent(one: GroupAvailabilityView) -> str:
     """Return the uptime in percent with two decimals, rounded down, so that only no downtime is 100.00 %."""
+    if one.available is not None and not one.interrupted_s and one.expected_s < HOUR_S:
+        return "no downtime yet"  # too early for a figure
     return "-" if one.available is None else f"{round(one.available * 1e6) // 100 / 100:.2f} %"
 
 

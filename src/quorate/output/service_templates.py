@@ -131,12 +131,20 @@ def _virtual_machine(answers: Answers) -> tuple[NewResource, ...]:
     return _server(answers, "virtual_machine", {**_given(answers, "definition"), "domain": domain})
 
 
-def _share(answers: Answers) -> tuple[NewResource, ...]:
+def _share(answers: Answers, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
     """The address starts last, so that clients wait instead of getting errors."""
-    clients: PropertyValue = [*answers.get("clients", "").replace(",", " ").split()]
     disk = _disk(answers)
-    server = _resource(answers, SERVER, "nfs_share", disk, {**_given(answers, "folder"), "clients": clients})
+    server = _resource(answers, SERVER, kind, disk, {**_given(answers, "folder"), **properties})
     return (*disk, server, *_address(answers, (server,)))
+
+
+def _nfs_share(answers: Answers) -> tuple[NewResource, ...]:
+    return _share(answers, "nfs_share", {"clients": [*answers.get("clients", "").replace(",", " ").split()]})
+
+
+def _smb_share(answers: Answers) -> tuple[NewResource, ...]:
+    name, user = answers.get("share_name") or answers.get("name", ""), answers.get("users")
+    return _share(answers, "samba_share", {"share_name": name, "users": [user] if user else []})
 
 
 def _redis(answers: Answers) -> tuple[NewResource, ...]:
@@ -247,7 +255,21 @@ TEMPLATES: Final = (
             Question("clients", "Clients", "their addresses or networks, such as 192.0.2.0/24"),
             _ADDRESS,
         ),
-        _share,
+        _nfs_share,
+    ),
+    Template(
+        "smb",
+        "SMB share",
+        "Clients, such as Windows, use a folder of a shared disk over SMB.",
+        (
+            _NAME,
+            *_DISK,
+            Question("folder", "Shared folder", "below the mount point", option="--smb"),
+            Question("share_name", "Name of the share", "empty: the name of the group", is_optional=True),
+            Question("users", "First user", "as NAME=password; every node must have this user", is_secret=True),
+            _ADDRESS,
+        ),
+        _smb_share,
     ),
     Template(
         "postgresql",

@@ -18,6 +18,7 @@ from quorate.output.page import Page, Section, Table, rest_of_list
 from quorate.output.property_value import value_text
 from quorate.output.replicas import replicas_section
 from quorate.output.status import cluster_facts, is_outdated, status_headline
+from quorate.output.times import plain_time
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
 from quorate.schema.changes import OperationList
 from quorate.schema.cluster import ClusterCertificateView
@@ -117,7 +118,7 @@ def page_of(value: Value) -> Page:
         case QuorumView():
             return _quorum(value)
         case NewToken():
-            expires = f"the token expires at {value.expires_at}; one machine can join with it"
+            expires = f"the token expires at {plain_time(value.expires_at)} UTC; one machine can join with it"
             facts = (("token", value.token), ("id", value.id))
             return Page((Section(facts=facts, sentences=(expires,)),))
         case TypeList():
@@ -134,7 +135,14 @@ def page_of(value: Value) -> Page:
             return Page((Section(table=_tokens(value)),))
         case UserList():
             rows = tuple(
-                (user.name, user.role, user.access, user.author, user.issued_at, user.expires_at)
+                (
+                    user.name,
+                    user.role,
+                    user.access,
+                    user.author,
+                    plain_time(user.issued_at),
+                    plain_time(user.expires_at),
+                )
                 for user in value.users
             )
             return Page((Section(table=Table(("name", "role", "access", "given by", "given at", "expires at"), rows)),))
@@ -206,7 +214,7 @@ def _certificate(shown: ClusterCertificateView) -> Page:
     facts = (
         ("addresses and names", ", ".join(shown.names)),
         ("given by", source if shown.certificate else "the cluster itself, within the next seconds"),
-        *((("valid until", shown.expires_at),) if shown.expires_at else ()),
+        *((("valid until", f"{plain_time(shown.expires_at)} UTC"),) if shown.expires_at else ()),
     )
     return Page((Section(facts=facts),))
 
@@ -409,7 +417,8 @@ def _resource(resource: ResourceView) -> Page:
 def _quorum(found: QuorumView) -> Page:
     facts = [("model", readable(found.model))]
     if found.kind:
-        facts.append(("record" if found.kind in LIGHT_KINDS else "storage", f"{readable(found.kind)} {found.path}"))
+        place = ("record" if found.kind in LIGHT_KINDS else "storage", f"{readable(found.kind)} {found.path}")
+        facts.append(("witness host", found.path) if found.kind == "witness" else place)
     if found.kind in {"directory", "block_device"}:
         facts.append(("controlled by", found.holder or "no node"))
     if found.kind in LIGHT_KINDS and found.holder:

@@ -138,7 +138,7 @@ class IpAddress(ResourceType):
         """Check if this node has a network interface for the address, and if no machine uses the address."""
         settings = self.read_settings(Settings)
         bits = settings.prefix_bits()
-        words = f"a network interface for {settings.address}{f'/{bits}' if bits else ''} works"
+        words = f"there is a working network interface for {settings.address}{f'/{bits}' if bits else ''}"
         try:
             address = self._find_interface(settings)
         except ResourceProblem as problem:

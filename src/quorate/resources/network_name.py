@@ -127,9 +127,10 @@ MANIFEST: Final = Manifest(
         _property(
             name="key",
             kind=PropertyKind.STRING,
+            form=PropertyForm.BASE64,
             required=True,
             secret=True,
-            words="TSIG key in base64, as on the DNS server",
+            words="TSIG key in base64; from the output of tsig-keygen, only the text after `secret`, without quotes",
         ),
     ),
 )

@@ -22,7 +22,7 @@ import msgspec
 
 from quorate.model.resources.node_check import NOT_RUNNING, NodeCheck
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.packages import install_step
@@ -75,12 +75,14 @@ MANIFEST: Final = Manifest(
             example="migrate_to=qemu+ssh://{node}/system",
             words="address of libvirt on the next node for live migration, where {node} stands for its name; empty: "
             "the machine is shut down and started again",
+            takes_effect=TakesEffect.AT_ONCE,
         ),
         PropertyDefinition(
             name="migration_options",
             kind=PropertyKind.STRING,
             default="",
             words="more options for `virsh migrate`, quoted as in a shell",
+            takes_effect=TakesEffect.AT_ONCE,
         ),
         number_property(
             "stop_grace_s",

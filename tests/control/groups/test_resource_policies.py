@@ -464,13 +464,14 @@ async def test_program_that_already_runs_is_reported_and_only_some_types_can_ado
     assert "process 7 (sleep)" in reported["resource_was_running"]
 
 
-async def test_second_resource_with_the_same_address_gets_a_warning(world: NodeInMemory) -> None:
-    address: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
-    assert not (await make(world, "first", type="ip_address", properties=address)).warnings
-    (found,) = (await make(world, "second", type="ip_address", properties=address)).warnings
-    assert (found.code, found.where) == ("value_in_use", "properties.address")
-    other = {"address": "192.0.2.8"}
-    assert "value_in_use" not in {one.code for one in (await change(world, "second", properties=other)).warnings}
+@pytest.mark.parametrize(("first", "second"), [("192.0.2.7", "192.0.2.7"), ("2001:db8::7", "2001:DB8:0::7")])
+async def test_same_address_twice_in_one_group_is_refused(world: NodeInMemory, first: str, second: str) -> None:
+    assert not (await make(world, "first", type="ip_address", properties={"address": first})).warnings
+    with pytest.raises(Refused, match="web/first"):
+        await make(world, "second", type="ip_address", properties={"address": second})
+    await make(world, "second", type="ip_address", properties={"address": "192.0.2.8"})
+    with pytest.raises(Refused, match="web/first"):
+        await change(world, "second", properties={"address": second})
 
 
 async def test_properties_of_replicas_get_a_warning_if_the_type_has_no_replicas(world: NodeInMemory) -> None:

@@ -44,7 +44,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             (LACKS, HAS, BROKEN),
             ["/opt/shop is installed on 1 of the 3 nodes that are up, not on node1 and node3 (it is empty)"],
         ),
-        ((BROKEN, LACKS), ["/opt/shop is installed on no node that is up (it is empty)"]),
+        ((BROKEN, LACKS), ["/opt/shop is not installed on any node that is up (it is empty)"]),
         ((HAS, None, LACKS), ["/opt/shop is installed on 1 of the 2 nodes that have answered, not on node3"]),
         (
             (HAS, HAS, NO_TYPE),
@@ -64,6 +64,21 @@ async def test_sentence_says_on_which_nodes_something_is_missing(
     shown = show_checks(world, PROGRAM, question, dict(enumerate(answers, 1)))
     assert [check.what for check in shown.checks] == said
     assert shown.silent == tuple(f"node{node}" for node, answer in enumerate(answers, 1) if answer is None)
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ("PostgreSQL can use /data", "PostgreSQL cannot use /data on any node that is up"),
+        ("the user ann exists", "the user ann does not exist on any node that is up"),
+        ("there is a route to 192.0.2.7", "there is no route to 192.0.2.7 on any node that is up"),
+        ("the printer has paper", 'the check "the printer has paper" fails on every node that is up'),
+    ],
+)
+async def test_check_that_fails_on_all_nodes_is_said_with_not(world: NodeInMemory, words: str, said: str) -> None:
+    question, _ = question_about(world, PROGRAM)
+    answer = NodeAnswer(checks=(NodeCheck(code="some", words=words, passed=False),))
+    assert [check.what for check in show_checks(world, PROGRAM, question, {1: answer}).checks] == [said]
 
 
 async def test_only_possible_owners_that_are_up_are_asked_and_never_get_secrets(world: NodeInMemory) -> None:

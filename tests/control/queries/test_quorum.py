@@ -121,6 +121,18 @@ async def test_two_nodes_with_a_quorum_resource_can_lose_one_of_the_three_votes(
     assert losses(shown) == {"node1": "lost", "node2": "kept", "quorum resource": "lost"}
 
 
+async def test_witness_host_has_its_own_name_among_the_voters(two: NodeInMemory) -> None:
+    await with_disk(two)
+    await two.put(
+        (
+            keys.SPEC_QUORUM,
+            QuorumSpec(model="node_and_disk_majority", kind="witness", path="w:7422", votes=1, member="a1"),
+        )
+    )
+    assert losses(show_quorum(two)).keys() == {"node1", "node2", "witness host"}
+    assert would_hold(two, ("node2", "witness host")).quorum == "lost"
+
+
 @pytest.mark.conformance("QU-15")
 async def test_would_hold_reports_if_the_quorum_survives_a_loss_and_changes_nothing(two: NodeInMemory) -> None:
     await with_disk(two)

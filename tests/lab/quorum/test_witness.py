@@ -96,7 +96,7 @@ def voters(lab: Lab, number: int = 1) -> list[str]:
     return sorted(voters_up(lab, number))
 
 
-ALL = ["node1", "node2", "quorum resource"]
+ALL = ["node1", "node2", "witness host"]
 
 
 def test_a_machine_joins_as_a_witness_and_votes(lab: Lab, witness: Witness) -> None:
@@ -141,13 +141,13 @@ def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witne
 @pytest.mark.conformance("QU-03", "QU-04", "QU-29")
 def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witness: Witness) -> None:
     lab.power_off(2)
-    until("node2 is missed", lambda: voters(lab) == ["node1", "quorum resource"], LIMIT_S)
+    until("node2 is missed", lambda: voters(lab) == ["node1", "witness host"], LIMIT_S)
     quorate_output(lab, 1, "group", "create", "written-while-away")
     lab.power_off(1)
     witness.stop()
     witness.start()  # no node can say if its disk is new
     lab.power_on(2, PROGRAM)  # node2 has old data, and reaches only the witness
-    until("node2 forms", lambda: voters(lab, 2) == ["node2", "quorum resource"], LIMIT_S)
+    until("node2 forms", lambda: voters(lab, 2) == ["node2", "witness host"], LIMIT_S)
     check_nothing_lost({"written-while-away"} - group_names(shown(lab, "group", "list", on=2)))
     lab.power_on(1, PROGRAM)
     until("all three vote", lambda: voters(lab) == ALL, LIMIT_S)

@@ -86,7 +86,9 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
         return session.print_json(
             {"name": name, "role": role, "expires_at": issued.expires_at, "folder": str(folder_path)}
         )
-    say(f"{name} can use cluster {issued.cluster} with the role {role} until {issued.expires_at}")
+    from quorate.output.times import plain_time
+
+    say(f"{name} can use cluster {issued.cluster} with the role {role} until {plain_time(issued.expires_at)} UTC")
     say(
         f"next: copy the folder {folder_path} to ~/.config/quorate/profiles on the machine of {name}, then delete "
         f"it here"

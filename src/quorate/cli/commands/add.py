@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from quorate.schema.objects import ResourceView
     from quorate.schema.resources import NewResource
 
-KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "postgresql", "redis")
+KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a template. Without one, the group has only a disk, an address, or both."""
 FIRST_START_S: Final = 120.0
 """The usual time limit. The first start can create a database, or fetch an image."""
@@ -35,6 +35,7 @@ FIRST_START_S: Final = 120.0
 @click.option("--container", metavar="IMAGE", callback=not_empty, help="Run this image with Podman.")
 @click.option("--vm", metavar="FILE", callback=not_empty, help="Run the virtual machine in this XML file.")
 @click.option("--share", metavar="FOLDER", callback=not_empty, help="Share this folder over NFS. Needs clients=NET.")
+@click.option("--smb", metavar="FOLDER", callback=not_empty, help="Share this folder over SMB. Needs users.")
 @click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
 @click.option("--redis", is_flag=True, help="Create a Redis with replicas. Needs a password.")
 @click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="Clients reach the service here.")
@@ -86,13 +87,14 @@ def add(
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, properties, secrets)
     found = tuple(one for new in resources for one in node_warnings(session, question_about(new), needs_address=True))
-    if not (no_start or session.preview):
-        is_usual = click.get_current_context().get_parameter_source("timeout_s") is click.core.ParameterSource.DEFAULT
-        session.wait_s = FIRST_START_S if is_usual else session.timeout_s
-        if not session.as_json:
-            say_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
     request = SeveralChanges(changes=changes_of(answers, resources), title=name)
     try:
+        if not (no_start or session.preview):
+            if not session.as_json:  # a refusal must come before the announcement
+                session.change("POST", "changes", body=request, ignore_agent=ignore_agent, preview=True)
+                say_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
+            source = click.get_current_context().get_parameter_source("timeout_s")
+            session.wait_s = FIRST_START_S if source is click.core.ParameterSource.DEFAULT else session.timeout_s
         changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)
     except Refused as refused:
         raise Refused([_placed(one, resources) for one in refused.problems]) from None
@@ -113,7 +115,9 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
     chosen = [kind for kind in KINDS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
-        raise Refused([error("service_kind_unclear", options=", ".join(f"--{kind}" for kind in (*KINDS, "disk")))])
+        raise Refused(
+            [error("service_kind_unclear", options=", ".join(f"--{kind}" for kind in (*KINDS, "disk", "address")))]
+        )
     (template,) = (one for one in TEMPLATES if one.key == chosen[0])
     asked = {one.option: one.name for other in (*TEMPLATES, template) for one in other.questions}
     needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
@@ -153,7 +157,7 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
 
 
 def _say_next(session: Session, name: str, address: str, *, is_started: bool) -> None:
-    from quorate.schema.objects import GroupView
+    from quorate.schema.objects import ClusterStatus, GroupView
 
     group = session.fetch(GroupView, "groups", name)
     place = f"{name} runs on {group.owner}" + (f", at {address.partition('/')[0]}" if address else "")
@@ -161,6 +165,9 @@ def _say_next(session: Session, name: str, address: str, *, is_started: bool) ->
     for database in (one for one in group.resources if one.type == "postgresql"):
         say(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
         say(f"  {_login_command(database)}")
+    for problem in session.fetch(ClusterStatus, "cluster").problems:
+        if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
+            print_problem(problem)
     if not is_started:
         return say(f"next: quorate group start {quote(name)} --wait")
     drill = f"quorate drill kill {group.owner} --wait"

@@ -39,7 +39,7 @@ def history() -> None:
     default="",
     callback=not_empty,
     metavar="NAME|ID",
-    help="Show only changes of the object with this name or ID, for example a group. The object may be deleted.",
+    help="Show only changes of the object with this name or ID, also if it is deleted. A group includes its resources.",
 )
 @reads
 def list_changes(session: Session, limit: int, about: str) -> None:

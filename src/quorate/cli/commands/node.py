@@ -279,7 +279,11 @@ def clear_quarantine(session: Session, name: str) -> None:
     Example:
       quorate node clear-quarantine node2
     """
-    session.finish(session.change("POST", "nodes", name, "clear-quarantine"), "the quarantine has ended")
+    from quorate.schema.objects import NodeView
+
+    had_one = session.fetch(NodeView, "nodes", name).quarantined_until
+    done = "the quarantine has ended" if had_one else "was not in quarantine; its earlier failures no longer count"
+    session.finish(session.change("POST", "nodes", name, "clear-quarantine"), done)
 
 
 @node.command()

@@ -142,6 +142,11 @@ def api_addresses(view: ClusterView) -> tuple[tuple[str, int], ...]:
     return tuple(row[rank] for rank in range(max(map(len, rows), default=0)) for row in rows if rank < len(row))
 
 
+def utc_words(wall_s: float) -> str:
+    """Return a time for a sentence, such as 2027-12-21 03:19:55 UTC."""
+    return f"{datetime.fromtimestamp(wall_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
 def utc_text(wall_s: float, accuracy: Literal["seconds", "milliseconds"] = "seconds") -> str:
     """Return a wall time as text for people: UTC in RFC 3339 format."""
     return datetime.fromtimestamp(wall_s, UTC).isoformat(timespec=accuracy).replace("+00:00", "Z")

@@ -70,6 +70,7 @@ def copy_resource(
                     spec.group,
                 ),
                 resource_context,
+                stays_offline=True,
             )
             combined.add(change)
             warnings += change.answer.warnings

@@ -37,7 +37,7 @@ from quorate.model.common_properties import RESOURCE, RESOURCE_PROPERTIES, find_
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
 from quorate.model.resources.dependency import Expression
-from quorate.model.resources.properties import PropertyForm, PropertyValue, TakesEffect
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import (
     NEVER_MS,
     Characteristic,
@@ -109,11 +109,12 @@ def create_resource(
     objections: Iterable[Problem] = (),
     later_secrets: Collection[str] = (),
     copies: Copies | None = None,
+    stays_offline: bool = False,
 ) -> Change[ChangeResult]:
     """Create a resource. If its group should be online, the resource comes online at once.
 
     `later_secrets` has the names of secret properties whose values are set later, although the type may require them.
-    `copies` says where the resource runs already.
+    `copies` says where the resource runs already. With `stays_offline`, it may have the address of another resource.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *objections]
     group = find_group(view, request.group, problems)
@@ -161,7 +162,9 @@ def create_resource(
     spec = with_secrets(spec, _set(secret_values(manifest, request.properties)), change_context)
     if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
-    problems += _shared_value_warnings(view, manifest, spec)
+    problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
+    if has_errors(problems):
+        raise Refused(problems)
     change = Change(
         guards=(guard_group(view, group.id), guard(keys.SPEC_RESOURCE + spec.id, None)),
         writes=(
@@ -244,7 +247,9 @@ def change_resource(
         in_use = _in_use_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
         if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
-        problems += _shared_value_warnings(view, manifest, changed)
+        problems += _shared_value_problems(view, manifest, changed, spec.properties)
+        if has_errors(problems):
+            raise Refused(problems)
     if manifest is not None and resource_fact(view, spec).state == "online":
         problems += _delayed_change_warnings(view, manifest, spec, changed)
     problems += stale_check_warnings(view, spec, changed)
@@ -313,24 +318,34 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
     return found
 
 
-def _shared_value_warnings(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a warning for each value that another resource has, although only one resource should have it."""
+def _shared_value_problems(
+    view: ClusterView, manifest: Manifest, spec: ResourceSpec, accepted: Mapping[str, PropertyValue]
+) -> list[Problem]:
+    """Return a problem for each value that another resource has, although only one resource should have it.
+
+    Resources of one group start together, so there it is an error, unless the value is in `accepted`.
+    """
     if manifest.resource_class is ResourceClass.STORAGE:
         return []  # the same disk is refused
-    exclusive = {one.name for one in manifest.properties if one.exclusive}
-    return [
-        warning(
-            "value_in_use",
-            where=f"properties.{name}",
-            resource=view.full_name(other.record),
-            property=name,
-            value=value,
-        )
-        for name, value in spec.properties.items()
-        if name in exclusive
-        for other in view.resources.values()
-        if other.record.type == spec.type and other.record.id != spec.id and other.record.properties.get(name) == value
-    ]
+
+    def normal(one: PropertyDefinition, value: PropertyValue) -> object:
+        return ip_address(str(value)) if value and one.form is PropertyForm.IP_ADDRESS else value
+
+    found = list[Problem]()
+    for one in manifest.properties:
+        if not one.exclusive or (value := spec.properties.get(one.name)) is None:
+            continue
+        for other in (known.record for known in view.resources.values()):
+            if other.type != spec.type or other.id == spec.id:
+                continue
+            if normal(one, other.properties.get(one.name)) == normal(one, value):
+                where, name = f"properties.{one.name}", view.full_name(other)
+                found.append(
+                    error("value_twice_in_group", where=where, resource=name, property=one.name, value=value)
+                    if other.group == spec.group and accepted.get(one.name) != value
+                    else warning("value_in_use", where=where, resource=name, property=one.name, value=value)
+                )
+    return found
 
 
 def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:

@@ -16,7 +16,7 @@ from typing import Final
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.list_part import ListPart
-from quorate.control.execution.lookup import find_resource, whole_number
+from quorate.control.execution.lookup import find_group, find_resource, whole_number
 from quorate.control.execution.specifications import class_of, object_change, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import drill_sentence
@@ -201,9 +201,13 @@ def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
 
 
 def _names_of(view: ClusterView, about: str) -> set[str]:
-    """Return how the history can name an object, in lower case. It has the group of a resource only if necessary."""
-    spec = find_resource(view, about, []) if "/" in about else None
-    return {name.casefold() for name in ((about, spec.id, view.resource_name(spec)) if spec else (about,))}
+    """Return how the history can name an object, in lower case. A group includes the resources that it has now.
+
+    The history has the group of a resource only if necessary.
+    """
+    spec, group = find_resource(view, about, []) if "/" in about else None, find_group(view, about, [])
+    names = (about, spec.id, view.resource_name(spec)) if spec else (about,)
+    return {name.casefold() for name in (*names, *(view.resources_of.get(group.id, {}) if group else ()))}
 
 
 def _is_named(names: set[str], *recorded: str) -> bool:

@@ -28,6 +28,13 @@ from quorate.schema.can_run import CanRunAnswer, CanRunRequest, CheckView
 
 MOST_NAMED: Final = 5
 """At most so many nodes are named in a sentence."""
+NEGATIONS: Final = {
+    " there is a ": " there is no ",
+    " there is an ": " there is no ",
+    " is ": " is not ",
+    " can ": " cannot ",
+    " exists ": " does not exist ",
+}
 
 
 def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuestion, tuple[NodeSpec, ...]]:
@@ -106,8 +113,11 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
     elif failed and first.code == PATH_SAFE:
         nodes = listed(list(failed)) if len(failed) <= MOST_NAMED else f"{len(failed)} nodes"
         what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
-    else:
+    elif passed:
         what = f"{first.words} {_places(passed, failed, asked)}"
+    else:
+        reasons = "; ".join(dict.fromkeys(filter(None, failed.values())))
+        what = _nowhere(first.words, asked) + (f" ({reasons})" if reasons else "")
     return CheckView(
         code=first.code,
         property=first.property,
@@ -119,11 +129,16 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
     )
 
 
+def _nowhere(words: str, asked: _Asked) -> str:
+    """Return the sentence that a check has failed on all nodes."""
+    for verb, negated in NEGATIONS.items():
+        if verb in f" {words} ":
+            return f"{f' {words} '.replace(verb, negated, 1).strip()} on any {asked.one}"
+    return f'the check "{words}" fails on every {asked.one}'
+
+
 def _places(passed: Sequence[str], failed: Mapping[str, str], asked: _Asked) -> str:
     """Return where a check has passed, as the end of a sentence."""
-    if not passed:
-        reasons = "; ".join(dict.fromkeys(filter(None, failed.values())))
-        return f"on no {asked.one}" + (f" ({reasons})" if reasons else "")
     if len(passed) == asked.count:
         return f"on all {asked.count} {asked.many}" if asked.count > 1 else f"on the only {asked.one}"
     where = f"on {len(passed)} of the {asked.count} {asked.many}"

@@ -16,6 +16,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
 from quorate.core.quorum.outlook import (
     QUORUM_RESOURCE,
+    WITNESS_HOST,
     QuorumStatus,
     keeps_quorum_without,
     quorum_status,
@@ -161,7 +162,7 @@ def would_hold(context: Context, without: tuple[str, ...]) -> LossAnswer:
     Raises Refused if a name is unknown.
     """
     view, problems = context.view, list[Problem]()
-    names = [name for name in without if name and name.casefold() not in {QUORUM_RESOURCE, "quorum"}]
+    names = [name for name in without if name and name.casefold() not in {QUORUM_RESOURCE, WITNESS_HOST, "quorum"}]
     lost = set(find_nodes(view, names, problems, "without"))
     if "" in without:
         problems.append(error("node_name_empty", where="without"))

@@ -12,11 +12,14 @@ from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 
 QUORUM_RESOURCE = "quorum resource"
+WITNESS_HOST = "witness host"
 
 
 def voter_name(view: ClusterView, voter: int) -> str:
-    """Return the name of a voter that people see: the name of its node, or "quorum resource"."""
-    return QUORUM_RESOURCE if voter == QUORUM_VOTER else node_name(view, voter)
+    """Return the name of a voter that people see: the name of its node, "witness host" or "quorum resource"."""
+    if voter != QUORUM_VOTER:
+        return node_name(view, voter)
+    return WITNESS_HOST if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE
 
 
 def storage_objection(view: ClusterView) -> str:

@@ -166,11 +166,9 @@ PROBLEMS: Final[Messages] = {
         "the resource may fail to start: {finding}",
         cause="Before a resource is created or changed, its type checks on each possible owner if everything is there "
         "that it needs. The command is carried out anyway, because something can be missing on purpose: for example, "
-        "a program on a disk that moves with the group.",
-        remedy="correct the property, install what is missing, or name the other nodes with --possible-owner. If the "
-        "resource cannot run on any node, neither can its group: then correct the resource, or quorate resource "
-        "delete. If it is one of several alternatives, such as one address for each subnet, keep it as it is, and give "
-        "--possible-owner only to the resource that depends on them",
+        "a program on a disk that moves with the group. If the resource is one of several alternatives, such as one "
+        "address for each subnet, keep it, and give --possible-owner only to the resource that depends on them.",
+        remedy="correct the property, install what is missing, or choose the other nodes with --possible-owner",
     ),
     "node_check_late": Message(
         "{node!n} did not find out in time if it could run a resource of the type {type}",
@@ -316,7 +314,7 @@ PROBLEMS: Final[Messages] = {
         remedy="before these machines join their networks, run on them: systemctl disable {unit}",
     ),
     "unit_on_no_node": Message(
-        "the systemd unit {unit} exists on no node that is up",
+        "the systemd unit {unit} does not exist on any node that is up",
         cause="No possible owner of the resource has the unit. So the resource could not start, and its group would "
         "stay offline.",
         remedy="correct the name of the unit, or install its service on the nodes that should run it. The resource "
@@ -355,5 +353,10 @@ PROBLEMS: Final[Messages] = {
         "resource {resource} has the same {property}: {value}",
         cause="Only one of these resources can work at a time.",
         remedy="give another value, or keep one of the resources offline",
+    ),
+    "value_twice_in_group": Message(
+        "resource {resource} in the same group already has this {property}: {value}",
+        cause="The resources of a group start together, but only one of these two can work at a time.",
+        remedy="give another value, or use the resource that exists",
     ),
 }

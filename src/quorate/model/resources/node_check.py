@@ -23,7 +23,8 @@ class NodeCheck(Value, frozen=True, kw_only=True):
     words: str
     """What the resource needs, as the beginning of a sentence: `/opt/shop/server is installed`.
 
-    The cluster adds the nodes: "on 6 of the 7 nodes that are up, not on node3".
+    The cluster adds the nodes: "on 6 of the 7 nodes that are up, not on node3". Use the verb *is*, *can* or
+    *exists*, so that the cluster can also say the opposite.
     """
     passed: bool
     reason: str = ""

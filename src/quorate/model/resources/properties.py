@@ -25,6 +25,7 @@ _PLAIN_PATH: Final = re.compile(r"(/[\w.+@=,-]+( +[\w.+@=,-]+)*)+")
 _RESERVED_SHARES: Final = frozenset({"global", "homes", "printers"})
 """Names that have a meaning of their own in the configuration of Samba."""
 _VOLUME: Final = re.compile(r"(/[^:]*|[A-Za-z0-9][A-Za-z0-9_.-]*):/[^:]*(:[^:]*)?")
+_BASE64: Final = re.compile(r"[A-Za-z0-9+/]+={0,2}")
 _AMOUNT: Final = re.compile(r"[0-9]{1,15}")
 
 _SHELL_COMMANDS: Final = frozenset({"cd", "exec", "export", "set", "source", "ulimit", "umask", "unset", "."})
@@ -72,6 +73,7 @@ class PropertyForm(enum.Enum):
     """NAME=NUMBER, with a whole number of at least 0. Every name may occur only once."""
     VOLUME = "volume"
     """SOURCE:PLACE or SOURCE:PLACE:OPTIONS. The source is an absolute path of the node, or the name of a volume."""
+    BASE64 = "base64"
 
 
 PATH_FORMS: Final = frozenset(
@@ -121,8 +123,8 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     first, and use `Context.properties` if the answer is None."""
     exclusive: bool = False
     """If true, only one resource of this type should have a certain value, for example an address. For a second
-    resource with the same value, the cluster shows a warning. In a type of the class STORAGE, the value names a disk,
-    and a second resource is refused."""
+    resource with the same value, the cluster shows a warning, or an error in the same group. In a type of the class
+    STORAGE, the value names a disk, and a second resource is always refused."""
     holds_data: bool = False
     """If true, the value is a folder with the data of the resource. The cluster warns before its disk is full."""
     reserved_names: tuple[str, ...] = ()
@@ -217,6 +219,7 @@ _FORM_WORDS: Final = {
     PropertyForm.WORD: "a word of at most 63 characters (letters, digits and . _ -)",
     PropertyForm.QUANTITY: "text of the form NAME=NUMBER (a whole number with at most 15 digits)",
     PropertyForm.VOLUME: "/FOLDER:/FOLDER_IN_CONTAINER or NAME:/FOLDER_IN_CONTAINER, with options such as :ro",
+    PropertyForm.BASE64: "text in base64",
 }
 
 
@@ -305,6 +308,8 @@ def _has_form(form: PropertyForm, text: str) -> bool:
             return bool(_WORD.fullmatch(text))
         case PropertyForm.VOLUME:
             return bool(_VOLUME.fullmatch(text))
+        case PropertyForm.BASE64:
+            return bool(_BASE64.fullmatch("".join(text.split())))
         case PropertyForm.QUANTITY:
             name, _, amount = text.partition("=")
             return bool(_WORD.fullmatch(name.strip()) and _AMOUNT.fullmatch(amount.strip()))

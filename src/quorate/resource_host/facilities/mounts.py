@@ -145,7 +145,8 @@ class HostedMounts(Mounts):
             if isinstance(holding, FileSystemHolding):
                 with contextlib.suppress(OSError):  # the mount says what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
-                refusal = await _mount_on(folder, *words)
+                if refusal := await _mount_on(folder, *words):
+                    refusal = await wrong_content(path, file_system) or refusal
             elif is_guarded:  # the helper programs of network file systems look the folder up by its name
                 refusal = await _run("mount", *words, str(place), descriptors=files)
             else:
@@ -275,6 +276,26 @@ async def find_source(name: str) -> str:
         return name if is_network_source(name) else await find_device(name)
     except OSError as problem:
         raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
+
+
+async def wrong_content(device: str, wanted: str) -> str:
+    """Return what a disk has instead of the wanted file system, and what helps. Return "" if that is not the fault."""
+    work = DiskWork(device, disk_ids.LIMIT_S)
+    try:
+        found = await work.run(partial(disk_ids.read_tag, device, "TYPE"))
+        partition_table = "" if found else await work.run(partial(disk_ids.read_tag, device, "PTTYPE"))
+    except (OSError, DiskNotResponding):
+        return ""
+    if found == wanted or (wanted == "ext4" and found in {"ext2", "ext3"}):
+        return ""
+    if partition_table:
+        return "it has partitions; set device to one of them"
+    if not found:
+        return f"it has no file system. Check that it is the right disk. If it is new, format it with mkfs.{wanted}"
+    if found in {"ext2", "ext3", "ext4", "xfs", "btrfs"}:
+        kind = "ext4" if found.startswith("ext") else found
+        return f"it has the file system {found}, not {wanted}. If it is the right disk, set file_system={kind}"
+    return f"it contains {found}, not {wanted}. Check that it is the right disk"
 
 
 @contextlib.contextmanager
