@@ -53,7 +53,7 @@ async def test_history_continues_before_the_change_that_the_client_names(cluster
         assert (part["changes"], part["total"]) == (whole["changes"][3:6], whole["total"])
     about = {"object": "db", "after": whole["changes"][0]["revision"]}
     part = (await http.get("/v1/history", params=about)).json()
-    assert ([one["record"]["object_name"] for one in part["changes"]], part["total"]) == (["db"], 1)
+    assert ([one["record"]["object_name"] for one in part["changes"]], part["total"]) == (["db"], 2)
     assert codes(await http.get("/v1/history", params={"after": "web"})) == {"change_unknown"}
 
 

@@ -151,7 +151,8 @@ def ways_to_a_machine(nodes: TwoNodes, tmp_path: Path) -> list[tuple[str, ...]]:
     """Return all commands that create a virtual machine for node1. The console sends the requests of the first two."""
     machine = "{type: virtual_machine, properties: {domain: mail, definition: /etc/mail.xml}}"
     file = tmp_path / "cluster.yaml"
-    file.write_text(f"groups: {{mail: {{preferred_owners: [node1], resources: {{mail: {machine}}}}}}}")
+    group = f"{{state: online, preferred_owners: [node1], resources: {{mail: {machine}}}}}"
+    file.write_text(f"groups: {{mail: {group}}}")
     ways = (
         "add mail --vm /etc/mail.xml --preferred node1 --no-start",
         "resource create mail --group web --type virtual_machine domain=mail definition=/etc/mail.xml",

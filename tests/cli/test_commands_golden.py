@@ -246,7 +246,7 @@ def test_exit_status_is_130_after_an_interrupt(monkeypatch: pytest.MonkeyPatch) 
     def interrupted(_name: str) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("quorate.cli.main.importlib.import_module", interrupted)
+    monkeypatch.setattr("quorate.cli.loading.importlib.import_module", interrupted)
     assert CliRunner().invoke(main, ("group", "list")).exit_code == 130
 
 

@@ -21,6 +21,7 @@ from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.join_tokens import create_token
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.membership import MemberRecord
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.workload import ResourceFact, ResourceFlags
@@ -228,6 +229,22 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
     assert "--possible-owner node1,node3" in await send(**hidden, step="4", name="shop")
     await server.stop()
     replica.cancel()
+
+
+async def test_assistant_does_not_create_a_virtual_machine_that_runs_already(browser: Browser) -> None:
+    await browser.person("ann", "administrator")
+    await browser.sign_in("ann")
+    world = browser.world
+    for node in (2, 3):
+        await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
+    world.checks["virtual_machine"] = (NodeCheck(code="not_running", words="it is off", passed=False),)
+    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    assert own_text is not None
+    given = {"own_text": own_text[1], "template": "vm", "name": "mail", "definition": "/etc/mail.xml", "step": "4"}
+    for more in ({}, {"do": "it", "start": "yes"}):
+        page = await browser.http.post("/make/service", data=given | more, headers=OWN)
+        assert "already runs on node1" in page.text
+    assert world.view.find(world.view.groups, "mail") is None
 
 
 async def test_change_that_cannot_be_taken_back_needs_the_name(browser: Browser) -> None:

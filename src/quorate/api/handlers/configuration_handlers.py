@@ -10,7 +10,7 @@ from quorate.api.handlers.can_run_handlers import objections_of_nodes, objection
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
 from quorate.control.configuration.commands import FileInput
-from quorate.control.configuration.present import present_configuration, secret_notes
+from quorate.control.configuration.present import desired_state, present_configuration, secret_notes
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused
@@ -99,11 +99,15 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
 
 
 async def _copies(call: Call[ConfigurationRequest], wanted: Configuration) -> dict[str, Copies]:
-    """Return where the new resources of a file run already, by `GROUP/NAME`."""
+    """Return where the new resources of a file run already, by `GROUP/NAME`.
+
+    Groups that stay offline are left out: an imported file is applied while the old cluster still runs them.
+    """
     view, found = call.context.view, dict[str, Copies]()
     for group_name, group in wanted.groups.items():
         spec = view.find(view.groups, group_name)
-        for name, entry in group.resources.items():
+        state = group.state or (desired_state(view, spec.id) if spec is not None else "offline")
+        for name, entry in group.resources.items() if state == "online" else ():
             if spec is None or view.member(spec.id, name) is None:
                 new = CanRunRequest(type=entry.type, name=name, properties=entry.properties)
                 found[full_name(group_name, name)] = await running_copies(call, new)
