@@ -95,8 +95,7 @@ def test_second_database_needs_its_own_folder_and_port_and_a_group_is_no_resourc
 
 def test_new_database_comes_with_the_command_to_log_in(line: CommandLine) -> None:
     shown = line.run("add", "db", "--postgresql", "--no-start", "port=5433", "user=nobody")
-    folder = f"/run/quorate/postgresql/{resources_of(line, 'db')['server']['id']}/socket"
-    assert f"sudo -u nobody psql -h {folder} -p 5433 postgres\n" in shown
+    assert "sudo -u nobody psql -p 5433 postgres\n" in shown
 
 
 def test_service_that_has_not_started_in_time_is_kept(line: CommandLine) -> None:

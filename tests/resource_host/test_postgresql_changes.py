@@ -50,7 +50,7 @@ async def ask_as_host(*replicas: Postgresql) -> None:
 
 
 async def until(is_so: Callable[[], object], *replicas: Postgresql) -> None:
-    async with asyncio.timeout(2 * LIMIT_S):
+    async with asyncio.timeout(LIMIT_S):
         while not is_so():
             await ask_as_host(*replicas)
             await asyncio.sleep(0.05)
