@@ -73,7 +73,7 @@ BENCHMARKS: Final = (
     Benchmark("programs", profiles=("fast",), quick="--programs 50"),
     Benchmark("disks_and_addresses", quick="--addresses 50 --runs 1"),
     Benchmark("outages", 30, BOTH, "--runs 3"),
-    Benchmark("replicated_database", 20, BOTH, "--runs 3"),
+    Benchmark("replicated_database", 40, BOTH, "--runs 3"),
     Benchmark("network_loss", profiles=("fast",), quick="--runs 2"),
     Benchmark("silences", 15, ("default",), "--seconds 2,10 --programs 50"),
     Benchmark("recorded", 15, ("default",)),

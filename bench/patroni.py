@@ -1,6 +1,6 @@
 """Measure how long PostgreSQL with Patroni acknowledges no commit, for comparison with Quorate.
 
-    sudo .venv/bin/python bench/patroni.py [--profile default|shortest] [--runs 5] [--only move,crash,power]
+    sudo .venv/bin/python bench/patroni.py [--profile default|shortest] [--runs 5] [--only move,crash,power,reader]
 
 The clients, the faults and the figures are those of `replicated_database.py`. Patroni moves no address, so the clients
 try one node after the other. Patroni runs with `synchronous_mode`, so that it loses no acknowledged commit either. Its
@@ -113,7 +113,7 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=PROFILES, default="default")
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--only", default="move,crash,power")
+    parser.add_argument("--only", default="move,crash,power,reader")
     options = parser.parse_args()
     require("Patroni", ("patroni", f"{PROGRAMS}/postgres"), "patroni python3-etcd postgresql")
     with machines(LAB) as scenario:

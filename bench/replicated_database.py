@@ -1,9 +1,10 @@
 """Measure on real nodes how long a replicated PostgreSQL database acknowledges no commit. Prints one line per figure.
 
-    sudo .venv/bin/python bench/replicated_database.py [--profile fast|default] [--runs 5] [--only move,crash,power]
+    sudo .venv/bin/python bench/replicated_database.py [--profile fast|default] [--runs 5] [--only move,power]
 
 Four clients write without pause. Each figure is the longest time between two acknowledged commits. At the end, the
-program looks for acknowledged commits that were lost.
+program looks for acknowledged commits that were lost. The measurements are `move`, `crash`, `power`, `reader` (a power
+loss while a long query blocks a replica), `pgbouncer` (a move behind it), and `access` (a change of this property).
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import os
+import shutil
 import signal
 import sys
 import time
@@ -23,9 +25,10 @@ from real_nodes import database_prober
 from servers.postgresql_programs import PROGRAMS
 
 from figures import exit_status, report, report_runs
+from other_clusters import start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import default_folder
+from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_FOLDER, SHARED_POINT, default_folder
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -37,6 +40,19 @@ LIMIT_S: Final = 60.0
 POWER_MS: Final = {"default": 3000, "fast": 1600}
 MOVE_MS: Final = 500
 CRASH_MS: Final = 1000
+POOLED_MOVE_MS: Final = 1000
+PGBOUNCER: Final = f"""[databases]
+* = host={ADDRESS} user=postgres
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = 5432
+unix_socket_dir =
+auth_type = any
+pool_mode = transaction
+server_login_retry = 0.1
+server_connect_timeout = 0.5
+"""
+"""The last two settings are those of docs/howto/replicated-databases.md."""
 
 
 class Database(ABC):
@@ -53,6 +69,7 @@ class Database(ABC):
             ("move", "planned move of a database", self.move),
             ("crash", "crash of the primary", self.crash),
             ("power", "power loss of the primary", self.power),
+            ("reader", "power loss of the primary while a replica has a long reader", self.power_with_reader),
         ):
             if fault in wanted:
                 pauses_ms = [self._pause_ms(act) for _ in range(self._runs)]
@@ -77,7 +94,17 @@ class Database(ABC):
         """Switch off the node with the primary."""
         self._scenario.lab.power_off(self._owner())
 
-    def _pause_ms(self, act: Callable[[], object]) -> float:
+    def power_with_reader(self) -> None:
+        """Let a query on each replica block a change of the primary, and then switch off the primary."""
+        lab, owner = self._scenario.lab, self._owner()
+        for machine in (one for one in lab.plan.node_machines if one.name != owner):
+            source = f"host={CLIENT_NETWORK.address(machine.host)} user=postgres"
+            start(lab, CLIENT, f"{PROGRAMS}/psql", "-X", source, "-c", "SELECT pg_sleep(60) FROM report")
+        time.sleep(1.0)
+        self._query("BEGIN; LOCK report; COMMIT; INSERT INTO report VALUES (1)")
+        lab.power_off(owner)
+
+    def _pause_ms(self, act: Callable[[], object], hosts: str = "") -> float:
         """Wait until the cluster is complete, and call `act`. Return the longest time without a commit after that."""
         lab = self._scenario.lab
         for machine in lab.plan.node_machines:
@@ -86,7 +113,7 @@ class Database(ABC):
         if act == self.crash:
             self._forget_failures()
         self._until_whole()
-        with probing(lab, f"{self._hosts}:5432", self._record, program=database_prober.__name__):
+        with probing(lab, f"{hosts or self._hosts}:5432", self._record, program=database_prober.__name__):
             time.sleep(1.0)
             began_s = boot_time_s()
             act()
@@ -104,7 +131,8 @@ class Database(ABC):
         return boot_time_s() - acted_s > 1.0 and commits[-1].at_s > boot_time_s() - 0.2
 
     def _create_table(self) -> None:
-        statement = "CREATE TABLE IF NOT EXISTS written (number bigint PRIMARY KEY); SELECT 'created'"
+        statement = "CREATE TABLE IF NOT EXISTS written (number bigint PRIMARY KEY); "
+        statement += "CREATE TABLE IF NOT EXISTS report AS SELECT 1 AS number; SELECT 'created'"
         self._scenario.until("the table is created", lambda: "created" in self._query(statement), LIMIT_S)
 
     def _query(self, statement: str) -> str:
@@ -154,6 +182,31 @@ class Quorate(Database):
         """Move the group to another node."""
         self._scenario.cli(1, "group", "move", "db", "--to", "node3" if self._owner() != "node3" else "node2", "--wait")
 
+    def measure_pgbouncer(self) -> None:
+        """Report how long a move interrupts the clients of PgBouncer."""
+        lab = self._scenario.lab
+        (lab.folder / SHARED_FOLDER / "pgbouncer.ini").write_text(PGBOUNCER)
+        start(lab, CLIENT, "pgbouncer", "--user", "postgres", f"{SHARED_POINT}/pgbouncer.ini")
+        pauses_ms = [self._pause_ms(self.move, "127.0.0.1") for _ in range(self._runs)]
+        report_runs(f"planned move behind PgBouncer [{self._profile}]", pauses_ms, "ms", POOLED_MOVE_MS)
+
+    def measure_access(self) -> None:
+        """Report how many sessions of writers a change of `access` ends."""
+        sessions = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'INSERT%'"
+        with probing(self._scenario.lab, f"{ADDRESS}:5432", self._record, program=database_prober.__name__):
+            time.sleep(1.0)
+            before, rules = (
+                set(self._query(sessions).split()),
+                "access=host all nobody all reject,host all all all trust",
+            )
+            self._scenario.cli(1, "resource", "set", "postgres", rules)
+            loaded = "SELECT 'loaded' FROM pg_hba_file_rules WHERE user_name = '{nobody}'"
+            self._scenario.until("the primary has the new line", lambda: "loaded" in self._query(loaded), LIMIT_S)
+            time.sleep(1.0)
+            ended = before - set(self._query(sessions).split())
+        assert len(before) == database_prober.CLIENTS
+        report(f"connections that a change of access interrupts [{self._profile}]", len(ended), "connections", 0)
+
     @override
     def _owner(self) -> str:
         return str(self._scenario.ask("group", "show", "db")["owner"])
@@ -181,12 +234,19 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="default")
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--only", default="move,crash,power")
+    parser.add_argument("--only", default="move,crash,power,reader,pgbouncer,access")
     options = parser.parse_args()
     prefer_own_programs()
-    targets = {"move": MOVE_MS, "crash": CRASH_MS, "power": POWER_MS[options.profile], "lost": 0}
+    power_ms, wanted = POWER_MS[options.profile], options.only.split(",")
     try:
-        Quorate(options.profile, options.runs).measure(options.only.split(","), targets)
+        database = Quorate(options.profile, options.runs)
+        if "access" in wanted:
+            database.measure_access()
+        if "pgbouncer" in wanted and shutil.which("pgbouncer", path=backends.base_environment()["PATH"]):
+            database.measure_pgbouncer()
+        elif "pgbouncer" in wanted:
+            print("PgBouncer is not installed; install it with `sudo apt-get install pgbouncer`.")
+        database.measure(wanted, {"move": MOVE_MS, "crash": CRASH_MS, "power": power_ms, "reader": power_ms, "lost": 0})
     finally:
         clear(default_folder(LAB))
 

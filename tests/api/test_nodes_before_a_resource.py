@@ -11,7 +11,7 @@ import pytest
 from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
-from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import VALUES_WORK, NodeAnswer, NodeCheck, NodeQuestion
 from quorate.schema.can_run import CanRunAnswer, CanRunRequest
 
 TYPE = "generic_application"
@@ -199,3 +199,24 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
     answers.append(NodeAnswer())
     turns = itertools.count()
     nodes.line.run(*ways[-1])  # the node answers the second question
+
+
+def test_properties_that_one_node_cannot_use_are_not_stored_in_any_way(nodes: TwoNodes, tmp_path: Path) -> None:
+    through, file = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}"), tmp_path / "cluster.yaml"
+    file.write_text("groups: {web: {resources: {shop: {type: postgresql, properties: {settings: [ssl=on]}}}}}")
+    create(nodes, "postgresql")
+    failed = NodeCheck(code=VALUES_WORK, words="it works", passed=False, reason="no certificate")
+    nodes.worlds[1].checks["postgresql"] = (failed,)
+    for words in (
+        ("resource", "set", "shop", "settings=ssl=on"),
+        ("set", "resource/shop", "settings=ssl=on"),
+        ("apply", "-f", str(file)),
+        ("resource", "create", "other", "--group", "web", "--type", "postgresql"),
+    ):
+        printed = nodes.line.run(*words, *through, status=2)
+        assert "PostgreSQL cannot use these properties on node2: no certificate [nodes_refuse_values" in printed
+    assert "ssl=on" not in nodes.line.run("resource", "show", "shop")
+    nodes.line.run("resource", "set", "shop", "settings=ssl=on", "--ignore-agent", *through)
+    nodes.line.run("resource", "set", "shop", "description=shop", *through)  # the program does not read it
+    nodes.line.run("resource", "set", "shop", "--possible-owner", "node1", *through)
+    nodes.line.run("resource", "set", "shop", "settings=ssl=off", *through)

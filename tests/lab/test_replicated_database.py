@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
+import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost
@@ -17,7 +20,8 @@ from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import Scenario, group_processes
 from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, let_fail
-from quorate.model.base import replace
+from quorate.model.base import decode, encode, replace
+from quorate.schema.objects import ReplicationView
 
 pytestmark = pytest.mark.root
 
@@ -202,6 +206,50 @@ def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> 
     trial.wait_for_replicas()
 
 
+def pending_of(scenario: Scenario) -> list[list[str]]:
+    replicas = decode(encode(scenario.ask("replica", "list", "db")), ReplicationView).replicas
+    return [list(one.pending) for one in replicas]
+
+
+def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    with pytest.raises(LabError, match=r"cannot use these properties on node1, node2 and node3: .*16mb"):
+        scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=16mb")
+    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+        scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=7MB,max_connections=50")
+        scenario.until("a restart is pending", lambda: pending_of(scenario) == [["max_connections"]] * 3)
+        assert answer_of(scenario, primary_of(scenario), "SHOW work_mem") == "7MB\n"
+        scenario.cli(1, "replica", "restart", "db")
+        trial.wait_for_replicas()
+        assert clients.can_write()
+        check_nothing_lost(clients.lost())
+    for node in (1, 2, 3):
+        assert answer_of(scenario, node, "SHOW max_connections") == "50\n"
+    local = "cd /; setpriv --reuid postgres --regid postgres --clear-groups psql -XAtc 'SELECT 1'"
+    assert shell_on(scenario, 1, local) == "1\n"
+
+
+@pytest.mark.soak
+def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) -> None:
+    trial, folder = ReplicaTrial(scenario, "db", random.Random(1)), f"{DISK}/disk/space"
+    trial.wait_for_replicas()
+    primary = primary_of(scenario)
+    first, second = (node for node in ("node1", "node2", "node3") if node != primary)
+    shell_on(scenario, primary, f"install -d -o postgres {folder}")
+    shell_on(scenario, first, f"install -d -o postgres {DISK}/disk")
+    assert answer_of(scenario, primary, f"CREATE TABLESPACE space LOCATION '{folder}'") == ""
+    assert answer_of(scenario, primary, "CREATE TABLE placed TABLESPACE space AS SELECT 1") == ""
+    scenario.until("the status names the folder", lambda: "needs an empty folder" in str(scenario.ask("status")), 60)
+    shell_on(scenario, second, f"install -d -o postgres {folder}")
+    trial.wait_for_replicas()
+    shell_on(scenario, first, f"touch {DISK}/data/old {folder}/PG_*/ && rm {folder}/PG_*/*/*")
+    scenario.cli(1, "replica", "rebuild", "db", "--node", first, "--wait")
+    assert shell_on(scenario, first, f"ls {DISK}/data").split().count("old") == 0
+    for node in (first, second):
+        assert answer_of(scenario, node, "TABLE placed") == "1\n"
+
+
 def primary_of(scenario: Scenario) -> object:
     """Return the node on which the database is online; None if it is online nowhere."""
     group = scenario.ask("group", "show", "db")
@@ -257,3 +305,27 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         scenario.cli(1, "resource", "delete", "postgres")
         scenario.cli(1, *create)
         scenario.cli(1, "group", "start", "db", "--wait")
+
+
+@pytest.mark.soak
+def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
+    image = tmp_path / "image"
+    subprocess.run(("sh", "-ec", f"truncate --size 300M {image}; mkfs.ext4 -q {image}"), check=True)
+    device = subprocess.check_output(("losetup", "--find", "--show", image), text=True).strip()
+    with contextlib.ExitStack() as end:
+        end.callback(subprocess.run, ("losetup", "--detach", device), check=True)
+        scenario = end.enter_context(namespaced("d-hangs", 3))
+        shell_on(scenario, 1, f"mkdir -p {DISK} && mount {device} {DISK}")
+        options = ("access=host all all all trust", f"data_folder={DISK}/data", "disk_timeout_ms=3s")
+        scenario.cli(1, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", "--preferred", "node1", *options)
+        trial = ReplicaTrial(scenario, "db", random.Random(1))
+        trial.wait_for_replicas()
+        with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+            shell_on(scenario, 1, f"fsfreeze --freeze {DISK}")
+            try:
+                scenario.until("the group leaves the disk", lambda: primary_of(scenario) not in {None, "node1"}, 120)
+                assert clients.can_write()
+            finally:
+                shell_on(scenario, 1, f"fsfreeze --unfreeze {DISK}")
+            check_nothing_lost(clients.lost())
+        trial.wait_for_replicas()

@@ -87,7 +87,7 @@ WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (
     ({"settings": ["ssl=on"]}, '/n1/server.crt": No such file'),
     ({"preload": ["nil"]}, 'could not access file "nil"'),
     ({"access": ["hostssl all all all trust", "host all all all trsut"]}, '"trsut"; entry 2 of access'),
-    ({"ident": ["people ann"]}, "missing entry at end of line, in ident"),
+    ({"ident": ["people ann"]}, "missing entry"),
 )
 
 

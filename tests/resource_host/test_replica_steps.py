@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import ClassVar
 
 from in_memory.quiet_host import QuietHost
 
 from quorate.model.base import encode
+from quorate.model.resources.replication import ReplicaDetails, ReplicaRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resource_host.lifecycle.replica import Remembered
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
-from quorate.wire.host_channel import Open, ReplicaStep
+from quorate.wire.host_channel import Open, ReplicaReport, ReplicaStep
 
 
 class Recording(ReplicatedType):
@@ -203,3 +205,79 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
     assert [report.problem[:15] for report in host.replicas[:3]] == ["", "", "a wrong setting"]
     assert len(host.replicas[2].problem) < 3_000, "the text goes into the cluster database"
     await instance.close()
+
+
+class Copying(Recording):
+    """A replica whose copy from the node `lost` never ends."""
+
+    @override
+    async def stand_by(self, primary: Replica | None) -> None:
+        self.calls.append("stand_by")
+
+    @override
+    async def rebuild(self, primary: Replica) -> None:
+        self.calls.append("rebuild")
+        if primary.node == "lost":
+            await asyncio.Event().wait()
+
+    @override
+    def details(self) -> ReplicaDetails:
+        return ReplicaDetails(progress="half" if self.calls[-1:] == ["rebuild"] else "")
+
+
+@contextlib.asynccontextmanager
+async def copying(folder: Path) -> AsyncIterator[tuple[Callable[..., Awaitable[ReplicaReport]], list[str]]]:
+    """Return a function that gives a step to a whole replica and waits for a report, and the calls of the type."""
+    host = QuietHost()
+    host.replica_folder = folder
+    if not host.replica_file("r").exists():
+        host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
+    instance = Instance(Open("r", "t", "r", {}), Copying, {}, host)
+    await instance.open()
+    assert isinstance(instance._type, Copying)
+
+    async def next_report() -> ReplicaReport:
+        host.replicas.clear()
+        while not host.replicas:
+            host.moved.clear()
+            await host.moved.wait()
+        return host.replicas[-1]
+
+    async def take(step: ReplicaStep) -> ReplicaReport:
+        assert instance.replica is not None
+        instance.replica.take(step)
+        return await next_report()
+
+    await next_report()
+    try:
+        yield take, instance._type.calls
+    finally:
+        await instance.close()
+
+
+async def test_replica_restarts_once_for_a_request_also_if_its_host_restarts(tmp_path: Path) -> None:
+    step = ReplicaStep("r", 2, "follow", "n1", request=ReplicaRequest(id="a", number=2))
+    for expected in (["terminate", "stand_by"], ["stand_by"]):
+        async with copying(tmp_path) as (take, calls):
+            assert (await take(step)).request == "a"
+            assert calls == expected
+
+
+async def test_replica_keeps_its_data_for_a_failover_until_its_requested_copy_begins(tmp_path: Path) -> None:
+    step = ReplicaStep("r", 2, "follow", "n1", request=ReplicaRequest(id="a", number=2, rebuilds=True))
+    async with copying(tmp_path) as (take, calls):
+        for _ in range(2):  # a new service repeats the step
+            report = await take(step)
+            assert (report.fits, report.complete, report.request, calls) == (False, True, "", ["terminate"])
+        report = await take(ReplicaStep("r", 3, "seal"))
+        assert (report.fits, report.complete) == (True, True)
+        await take(ReplicaStep("r", 4, "follow", "n1", request=ReplicaRequest(id="b", number=4, rebuilds=True)))
+        report = await take(ReplicaStep("r", 4, "rebuild", "n1"))
+        assert (report.fits, report.complete, report.request) == (True, True, "b")
+
+
+async def test_copy_reports_its_progress_and_ends_when_its_primary_is_replaced(tmp_path: Path) -> None:
+    async with copying(tmp_path) as (take, calls):
+        assert (await take(ReplicaStep("r", 2, "rebuild", "lost"))).details.progress == "half"
+        report = await take(ReplicaStep("r", 3, "seal"))
+        assert (report.number, report.complete, calls) == (3, False, ["rebuild", "terminate", "seal"])

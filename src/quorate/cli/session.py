@@ -274,7 +274,7 @@ def shows_live(function: Callable[[Session], None]) -> Callable[..., None]:
 
 def ignore_agent(function: Callable[..., None]) -> Callable[..., None]:
     """Add the option that ignores what the type of a resource has against it."""
-    words = "Go on even if an OCF agent objects, or no node has the unit."
+    words = "Go on even if an agent or a node objects, or lacks the unit."
     return click.option("--ignore-agent", "ignore_agent", is_flag=True, help=words)(function)
 
 
