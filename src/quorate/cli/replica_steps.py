@@ -8,8 +8,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, Literal
 
+from quorate.cli.other_machines import say_step
 from quorate.cli.session import Session
-from quorate.cli.terminal import say
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
@@ -53,19 +53,19 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     move = MoveRequest(return_on_error=True)
     planned = session.change("POST", "groups", group, "move", body=move, preview=True)  # refuses before any restart
     if session.preview:
-        say(f"the replicas on {listed(others)} would restart, one after the other; then:", err=True)
+        say_step(f"the replicas on {listed(others)} would restart, one after the other; then:")
         return planned
     session.wait_s = session.timeout_s
     for node in others:
-        say(f"restarting the replica on {node}", err=True)
+        say_step(f"restarting the replica on {node}")
         if (changed := change_replica(session, group, node, "restart")).outcome != "done":
             return changed
-    say(f"moving the primary away from {primary}, which restarts as a replica", err=True)
+    say_step(f"moving the primary away from {primary}, which restarts as a replica")
     changed = session.change("POST", "groups", group, "move", body=move)
     # A replica can lower a limit such as max_connections only after the primary has done so.
     for node in [one.node for one in replicas_of(session, group).replicas if one.pending and one.node in others]:
         if changed.outcome == "done" and _state(replicas_of(session, group), node) != "primary":
-            say(f"restarting the replica on {node} again, because it could not lower a limit before", err=True)
+            say_step(f"restarting the replica on {node} again, because it could not lower a limit before")
             changed = change_replica(session, group, node, "restart")
     return changed
 
@@ -82,5 +82,5 @@ async def _with_progress(request: Callable[[], ChangeResponse], own: Session, gr
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_S))[0]:
             with contextlib.suppress(CallFailed, Refused):
                 if (state := _state(await in_thread(replicas_of, own, group), node)) != said:
-                    say(f"  {node}: {(said := state)}", err=True)
+                    say_step(f"  {node}: {(said := state)}")
     return waiting.result()
