@@ -9,7 +9,7 @@ from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import ChangeRequest, NewName, PropertyChange, SeveralChanges
 from quorate.schema.fencing import NewFenceDevice
-from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup
+from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup, ReplicaChoice
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import NewResource, ResourceChange
 
@@ -98,6 +98,7 @@ EXAMPLES: Final[Mapping[type[Value], Value]] = {
     for one in (
         NewGroup(name="shop", preferred_owners=("node1", "node2")),
         MoveRequest(to="node2", return_on_error=True),
+        ReplicaChoice(node="node2"),
         MaintenanceRequest(for_s=3600),
         NewName(name="web-shop"),
         PropertyChange(properties={"description": "the web shop"}),

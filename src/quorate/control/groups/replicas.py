@@ -21,24 +21,24 @@ from quorate.schema.groups import ReplicaChoice
 
 
 def restart_replica(
-    view: ClusterView, name: str, choice: ReplicaChoice, change_context: ChangeContext
+    view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
 ) -> Change[ChangeResult]:
     """Stop the replica on one node and start it again, with the present settings and programs."""
-    return _request(view, name, choice, change_context, rebuilds=False)
+    return _request(view, name, request, change_context, rebuilds=False)
 
 
 def rebuild_replica(
-    view: ClusterView, name: str, choice: ReplicaChoice, change_context: ChangeContext
+    view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
 ) -> Change[ChangeResult]:
     """Replace the data of the replica on one node by a new copy, as soon as the primary does not rely on them."""
-    return _request(view, name, choice, change_context, rebuilds=True)
+    return _request(view, name, request, change_context, rebuilds=True)
 
 
 def _request(
-    view: ClusterView, name: str, choice: ReplicaChoice, change_context: ChangeContext, *, rebuilds: bool
+    view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext, *, rebuilds: bool
 ) -> Change[ChangeResult]:
     problems = list[Problem]()
-    group, node = find_group(view, name, problems), find_node(view, choice.node, problems, "node")
+    group, node = find_group(view, name, problems), find_node(view, request.node, problems, "node")
     if group is None or node is None:
         raise Refused(problems)
     spec, assignment, role = (
@@ -60,12 +60,10 @@ def _request(
         case _:
             pass
     intent = view.intent(group.id)
-    request = ReplicaRequest(id=change_context.audit_id, number=assignment.number, rebuilds=rebuilds)
-    wanted = replace(intent, replica_requests={**intent.replica_requests, node.node: request})
+    stored = ReplicaRequest(id=change_context.audit_id, number=assignment.number, rebuilds=rebuilds)
+    wanted = replace(intent, replica_requests={**intent.replica_requests, node.node: stored})
     verb = "rebuild-replica" if rebuilds else "restart-replica"
-    return change_group_intent(
-        view, group, wanted, change_context, verb, operation=request.id, detail=f"on {node.name}"
-    )
+    return change_group_intent(view, group, wanted, change_context, verb, operation=stored.id, detail=f"on {node.name}")
 
 
 def _role(view: ClusterView, group: str, node: int) -> ReplicaRole | None:

@@ -13,7 +13,7 @@ from quorate.resources.postgresql.server import Server
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError
-from quorate.sdk.resource_type import Context, ResourceFailed
+from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 5.0
 NO_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
@@ -45,7 +45,7 @@ class DiskCheck:
             self._began_s, self._write = running_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
 
     async def _run(self) -> None:
-        with contextlib.suppress(FacilityError, ResourceFailed):
+        with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
                 folder = self._server.settings.data_folder
                 end = await self._server.run("/bin/sh", "-c", WRITE, "sh", folder, limit_ms=NO_LIMIT_MS)

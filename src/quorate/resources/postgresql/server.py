@@ -25,14 +25,18 @@ from quorate.resources.postgresql.positions import LIMITS, ControlData, read_con
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_LIMIT
 from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files_of_administrator, server_values
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
-from quorate.sdk.resource_type import Context, ResourceFailed
+from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
 CALL_LIMIT_MS: Final = 20_000
 QUERY_LIMIT_S: Final = 20.0
 START_INTERVAL_S: Final = 0.005
 """The time between two attempts to reach a server that starts."""
 LONGEST_INTERVAL_S: Final = 0.5
+KILL_LIMIT_S: Final = 10.0
+"""How long killed processes may take to end. After that, they are taken to wait for a disk."""
 FIRST_WITH_SLOT_COPIES: Final = "17"
 
 STANDBY_MARK: Final = "quorate.standby"
@@ -131,6 +135,9 @@ class Server:
         self._folder = folder
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
+        self._killed: asyncio.Task[None] | None = None
+        """Waits for the end of the processes that were killed last."""
+        self._killed_s = 0.0
         self._runs = False
         self._ended = asyncio.Event()
         self._sessions: dict[str, Session] = {}
@@ -325,14 +332,28 @@ class Server:
                         waited_s += SILENT_CLIENTS_S
 
     async def kill(self) -> None:
-        """Kill the server, and all programs that were started here."""
+        """Kill the server, and all programs that were started here.
+
+        A process that waits for a disk cannot end, but it never runs again. The group may leave this node meanwhile,
+        because no other node uses this disk (decision 0248). Here, nothing starts before the process has ended.
+        """
         self._runs = False
         self.disconnect(*self._sessions)
         sandbox, self._sandbox = self._sandbox, None
         if sandbox is not None:
-            await sandbox.kill()
+            self._killed = start_task(sandbox.kill(), "end of PostgreSQL")
+            self._killed_s = running_time_s()
+        await self._wait_for_killed()
+
+    async def _wait_for_killed(self) -> bool:
+        """Return True when all killed processes have ended, or False if that takes too long."""
+        if self._killed is not None and not self._killed.done():
+            await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_LIMIT_S - running_time_s()))
+        return self._killed is None or self._killed.done()
 
     async def _call(self, program: Program, limit_ms: int) -> CallEnd:
+        if not await self._wait_for_killed():
+            raise CannotComeOnlineHere("processes of PostgreSQL cannot end, because they wait for a disk that hangs")
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty, sees_machine=True)
