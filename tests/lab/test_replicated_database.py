@@ -316,11 +316,12 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
         end.callback(subprocess.run, ("losetup", "--detach", device), check=True)
         scenario = end.enter_context(namespaced("d-hangs", 3))
         shell_on(scenario, 1, f"mkdir -p {DISK} && mount {device} {DISK}")
-        options = ("access=host all all all trust", f"data_folder={DISK}/data", "disk_timeout_ms=3s")
+        options = ("access=host all all all trust", f"data_folder={DISK}/data", "disk_timeout_ms=12s")
         scenario.cli(1, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", "--preferred", "node1", *options)
         trial = ReplicaTrial(scenario, "db", random.Random(1))
         trial.wait_for_replicas()
         with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+            assert clients.can_write()
             shell_on(scenario, 1, f"fsfreeze --freeze {DISK}")
             try:
                 scenario.until("the group leaves the disk", lambda: primary_of(scenario) not in {None, "node1"}, 120)

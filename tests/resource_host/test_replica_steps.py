@@ -18,6 +18,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resource_host.lifecycle.replica import Remembered
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
+from quorate.sdk.resource_type import ResourceFailed
 from quorate.wire.host_channel import Open, ReplicaReport, ReplicaStep
 
 
@@ -281,3 +282,30 @@ async def test_copy_reports_its_progress_and_ends_when_its_primary_is_replaced(t
         assert (await take(ReplicaStep("r", 2, "rebuild", "lost"))).details.progress == "half"
         report = await take(ReplicaStep("r", 3, "seal"))
         assert (report.number, report.complete, calls) == (3, False, ["rebuild", "terminate", "seal"])
+
+
+class Unanswering(Recording):
+    """A primary that cannot say who follows it."""
+
+    @override
+    async def followers(self) -> Mapping[str, tuple[int, ...]]:
+        raise ResourceFailed("no answer")
+
+
+async def test_primary_that_does_not_answer_keeps_its_members(tmp_path: Path) -> None:
+    """Otherwise the cluster records that the primary works alone, and no replica may take over when it fails."""
+    host = QuietHost()
+    host.replica_folder = tmp_path
+    host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
+    instance = Instance(Open("r", "t", "r", {}), Unanswering, {}, host)
+    await instance.open()
+    assert isinstance(instance._type, Recording)
+    instance._type.may_continue.set()
+    instance.token, instance.promotion = 3, Promotion(1, ("node2",), 1)
+    instance.handle_event(phases.OnlineWanted())
+    while len(reports := [one for one in host.replicas if one.since is not None]) < 2:
+        host.moved.clear()
+        await host.moved.wait()
+    assert [one.followers for one in reports] == [{"node2": ()}] * 2
+    assert len([line for _, line in host.logged if "no answer" in line]) == 1
+    await instance.close()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Final, Literal
@@ -21,6 +22,8 @@ from quorate.schema.groups import MoveRequest, ReplicaChoice
 from quorate.schema.objects import GroupView, ReplicationView
 
 PROGRESS_S: Final = 3.0
+POLL_S: Final = 0.25
+_ON_THE_WAY: Final = ("answered", "silent", "catching_up")
 
 
 def replicas_of(session: Session, group: str) -> ReplicationView:
@@ -63,11 +66,21 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     say_step(f"moving the primary away from {primary}, which restarts as a replica")
     changed = session.change("POST", "groups", group, "move", body=move)
     # A replica can lower a limit such as max_connections only after the primary has done so.
-    for node in [one.node for one in replicas_of(session, group).replicas if one.pending and one.node in others]:
-        if changed.outcome == "done" and _state(replicas_of(session, group), node) != "primary":
-            say_step(f"restarting the replica on {node} again, because it could not lower a limit before")
-            changed = change_replica(session, group, node, "restart")
+    for one in _when_all_follow(session, group).replicas if changed.outcome == "done" else ():
+        if changed.outcome == "done" and one.pending and one.role == "complete":
+            say_step(f"restarting the replica on {one.node} again, because it could not lower a limit before")
+            changed = change_replica(session, group, one.node, "restart")
     return changed
+
+
+def _when_all_follow(session: Session, group: str) -> ReplicationView:
+    """Return the replicas as soon as none of them is on its way to the new primary, or when the time is over."""
+    deadline_s = time.monotonic() + session.timeout_s
+    while True:
+        found = replicas_of(session, group)
+        if time.monotonic() >= deadline_s or all(one.role not in _ON_THE_WAY for one in found.replicas):
+            return found
+        time.sleep(POLL_S)
 
 
 def _state(found: ReplicationView, node: str) -> str:

@@ -85,6 +85,8 @@ class HostedReplica:
         """The position since which `_setting` is in force. None if no primary runs here."""
         self._last_report: ReplicaReport | None = None
         self._failures, self._problem = 0, ""
+        self._logged: dict[str, str] = {}
+        """The logged failure of each function of the type, until the function works again."""
         self._troubled_reports = 0
         """How many reports in a row have found a problem."""
         self._is_not_followed = False
@@ -156,14 +158,21 @@ class HostedReplica:
         try:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
-            self._host.replica_failed(step.action, problem)
+            self._log_failure(step.action, problem)
             self._failures += 1
             self._problem = readable(problem) if self._failures >= FAILURES_REPORTED else ""
             return False
         finally:
             self._host.note_held()
         self._failures, self._problem = 0, ""
+        self._logged.pop(step.action, None)
         return True
+
+    def _log_failure(self, name: str, problem: Exception) -> None:
+        """Log a failure once, and not at each repetition."""
+        if self._logged.get(name) != (text := readable(problem)):
+            self._logged[name] = text
+            self._host.replica_failed(name, problem)
 
     async def _call(self, step: ReplicaStep) -> None:
         if step.number < self._remembered.number:
@@ -268,9 +277,12 @@ class HostedReplica:
             if self._changed.is_set():
                 return  # the next report follows at once
             trouble, details = readable(self._type.problem()), self._details()
+            self._logged.pop("position", None)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
-            self._host.replica_failed("position", problem)
-            position, fits, followers, trouble, details = None, True, {}, readable(problem), NO_DETAILS
+            self._log_failure("position", problem)
+            position, fits, trouble, details = None, True, readable(problem), NO_DETAILS
+            # The primary may be failing. If it seemed to have no followers, none of them could take over afterwards.
+            followers = dict.fromkeys(self._setting[0] if primary else (), ())
         self._troubled_reports = self._troubled_reports + 1 if trouble else 0
         if position is not None and self._remembered.complete and position.data != self._remembered.data:
             await self._remember(data=position.data)

@@ -461,7 +461,8 @@ class Postgresql(ReplicatedType):
     @override
     def details(self) -> ReplicaDetails:
         """Return the lags that a primary has measured, or the progress of a standby, and what waits for a restart."""
-        pending = self._changes.pending if self._server.running else ()
+        raised = (name for name in self._server.raised_limits if name not in self._changes.pending)
+        pending = (*raised, *self._changes.pending) if self._server.running else ()
         if self._is_primary:
             return ReplicaDetails(pending=pending, lags=self._members.lags.of)
         follows = self._stands_by and self._followed is not None and self._fits
