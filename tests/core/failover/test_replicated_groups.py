@@ -8,6 +8,7 @@ import pytest
 
 from decisions.group_stage import Undemanding
 from decisions.small_cluster import SmallCluster
+from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext
 from quorate.control.groups.group import group_online
 from quorate.control.local_time import decision_time_at
@@ -636,7 +637,9 @@ def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
     cluster.run()
     assert "r" not in cluster.view.replication
     assert "quorate resource set 'g/r' --possible-owner NODE" in cluster.explanation()
+    assert wait.group_online("g")(cluster.view) == "failed"  # a command that waits must say that at once
     cluster.change(possible_owners=(2,))
+    assert wait.group_online("g")(cluster.view) == "pending"
     cluster.run()
     cluster.change(possible_owners=())
     cluster.run()
