@@ -30,6 +30,7 @@ from quorate.model.resources.replication import Lag
 from quorate.resources.postgresql import changes, copies, lag, slots
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.server import USUAL_SOCKETS
+from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 SMALL = "shared_buffers=16MB"
@@ -78,6 +79,38 @@ async def answer_of(program: asyncio.subprocess.Process, statement: str) -> str:
     assert program.stdout is not None
     program.stdin.write(f"{statement};\n".encode())
     return (await program.stdout.readline()).decode().strip()
+
+
+async def test_commits_wait_for_two_copies_and_never_have_fewer_than_required(replicas: Replicas) -> None:
+    async def commit_that_waits(row: int) -> asyncio.Task[str]:
+        commit = asyncio.create_task(ask(1, f"CREATE TABLE t{row} ()"))
+        async with asyncio.timeout(LIMIT_S):
+            while "1" not in await ask(1, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"):
+                assert not commit.done(), commit.result()
+        return commit
+
+    await replicas[1].create()
+    replicas[1].promotion = Promotion(1, (), 1)  # a new database in strict mode
+    await replicas[1].online()
+    commit = await commit_that_waits(1)
+    for node in (2, 3):
+        await replicas[node].rebuild(at(1))
+    assert not commit.done(), "the cluster does not rely on these replicas yet"
+    await replicas[1].acknowledge_by(("n2", "n3"), 2)
+    assert await commit == "CREATE TABLE\n"
+
+    await replicas[3].offline()
+    commit = await commit_that_waits(2)
+    await watch_until(replicas[2], 2, "SELECT count(*) FROM t2", "0")
+    await replicas[1].acknowledge_by(("n2",), 2)  # n3 needs a new copy, and two copies are required
+    assert not commit.done(), "one copy is not enough"
+    await replicas[1].acknowledge_by(("n2",), 1)
+    assert await commit == "CREATE TABLE\n"
+
+    await replicas[1].acknowledge_by((), 1)
+    commit = await commit_that_waits(3)
+    await replicas[1].acknowledge_by((), 0)  # the strict mode was switched off
+    assert await commit == "CREATE TABLE\n"
 
 
 WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (

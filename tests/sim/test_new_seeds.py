@@ -25,6 +25,7 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
     "upgrades": (lambda seed: run(draw_with_upgrades(seed)).problem, 60),
     "light_witness": (lambda seed: light_witness.TwoAndWitness(seed).run(), 2000),
     "replicas": (lambda seed: database.ReplicatedDatabase(seed).run(), 10_000),
+    "durability": (lambda seed: database.ReplicatedDatabase(seed, has_policy=True).run(), 5000),
 }
 """A function that runs one seed, and returns or raises what went wrong; and the number of seeds in the soak."""
 BATCHES: Final = 10

@@ -47,7 +47,8 @@ class Promotion(msgspec.Struct, frozen=True):
     members: tuple[str, ...]
     """The names of the nodes of which `copies` must have a change before the primary acknowledges it."""
     copies: int
-    """How many of the members must have each change. If 0, the primary acknowledges changes that only it has."""
+    """How many of the members must have each change. If 0, the primary acknowledges changes that only it has.
+    If it is more than there are members, `online` waits for nobody, and the primary acknowledges no change."""
     reached: tuple[int, ...] = ()
     """The highest position that this replica has reported. If it has less, somebody has put an older copy in its place.
     A type that loses no acknowledged change must then raise `CannotComeOnlineHere` in `online`."""
@@ -65,8 +66,8 @@ class ReplicaPosition(msgspec.Struct, frozen=True):
 class MembersDoNotFollow(ResourceFailed):
     """Raised by `online` if the new primary works, but too few members of its promotion follow it.
 
-    A member may need a new copy first, and it gets none while the primary relies on it. So the cluster records that the
-    primary goes on alone, and calls `online` again with a promotion without members.
+    A member may need a new copy first, and it gets none while the primary relies on it. So the cluster records that
+    only the primary has every change, and calls `online` again with a promotion without members.
     """
 
 
@@ -138,9 +139,9 @@ class ReplicatedType(ResourceType):
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
         """Let the primary acknowledge a change only when at least `copies` of the nodes `members` have it.
 
-        If `copies` is 0, the primary acknowledges changes that only it has. Return when this setting is in force, which
-        means that no later change is acknowledged by an earlier setting. Return the position at that moment. Do not
-        wait until the members have everything.
+        If `copies` is 0, the primary acknowledges changes that only it has. If it is more than there are members, all
+        changes wait. Return when this setting is in force, which means that no later change is acknowledged by an
+        earlier setting. Return the position at that moment. Do not wait until the members have everything.
         """
 
     @abstractmethod

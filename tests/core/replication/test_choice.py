@@ -10,6 +10,7 @@ from quorate.core.replication.choice import (
     with_new_primary,
     without_given_up,
 )
+from quorate.core.replication.durability import Policy
 from quorate.model.resources.replication import (
     DurabilityRecord,
     Position,
@@ -54,7 +55,7 @@ def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None
 
 def test_answer_must_be_enough_for_every_record() -> None:
     """B was promoted with changes that only it has, and went on with C, which had not caught up. B dies."""
-    promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)})
+    promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, Policy())
     assert promoted.durability == (any_one_of(A, B, C), any_one_of(B, C))
     assert missing_answers(promoted, {C: at(3, 120)}) == (MissingAnswers(primary=A, nodes=(B,), needed=1),)
     assert not missing_answers(promoted, {A: at(3, 150), C: at(3, 120)})

@@ -32,7 +32,7 @@ from quorate.core.failover.moves import (
     return_after_failed_move,
 )
 from quorate.core.failover.on_hold import on_hold, without_room
-from quorate.core.failover.primary import choose_before_run, choose_primary, leave_lost_data
+from quorate.core.failover.primary import choose_before_run, choose_primary, leave_lost_data, leave_never_primary
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.placement.choose import choose, objection
 from quorate.core.placement.ranking import Mode
@@ -74,7 +74,7 @@ def _decide_placed_group(
         return found
     if now.phase == "hold":
         return on_hold(placement_state, group, now, fact, decision_time)
-    for leave in (go_to_first_data, leave_lost_data, leave_unfit_owner):
+    for leave in (return_after_failed_move, go_to_first_data, leave_lost_data, leave_unfit_owner, leave_never_primary):
         if (found := leave(placement_state, group, now, decision_time)) is not None:
             return found
     if (why := reason_to_leave(fact, view.intent(group.id))) is not None:
@@ -225,9 +225,6 @@ def _fail_over(
     The group moves to another node, unless its failover limit is reached.
     """
     view = placement_state.view
-    back = return_after_failed_move(placement_state, group, now, why, decision_time)
-    if back is not None:
-        return back
     intent, limit = view.intent(group.id), failover_limit(view, group)
     recent = recent_failovers(view, group, now, decision_time)
     if len(recent) >= limit:

@@ -13,7 +13,7 @@ from quorate.core.failover.decision import DecisionResult, assignment_result, st
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.missing_types import missing_type
 from quorate.core.placement.choose import objection
-from quorate.core.placement.replicas import possible_nodes
+from quorate.core.placement.replicas import policy_of, possible_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import node_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
@@ -31,6 +31,8 @@ def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Rea
     if silent or len(found) > 1:
         names = ", ".join(node_name(view, one) for one in silent or found)
         return Reason(code="data_unknown" if silent else "data_on_several_nodes", subject=spec.name, detail=names)
+    if not found and node in policy_of(view, spec).never_primary:
+        return Reason(code="never_primary", node=node, subject=spec.name)
     return Reason(code="data_exist", node=found[0], subject=spec.name) if found and found != [node] else None
 
 

@@ -6,6 +6,7 @@ move changes the node on which the group runs, but no setting of the group.
 
 from __future__ import annotations
 
+from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import (
     DecisionResult,
@@ -14,11 +15,22 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
+from quorate.core.failover.limit import reason_to_leave
+from quorate.core.failover.replica_answers import replicated_resource
 from quorate.core.placement.choose import choose, objection
 from quorate.core.placement.filters import BY_RULE, demands, rule_against
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
-from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Move, Reason, wants_online
+from quorate.model.resources.workload import (
+    FAILED_STATES,
+    STOPPED_STATES,
+    Assignment,
+    GroupSpec,
+    Move,
+    Reason,
+    should_be_online,
+    wants_online,
+)
 
 
 def decide_move(
@@ -57,7 +69,7 @@ def decide_move(
         failovers=(),
         clear_failures=view.intent(group.id).clear_failures,
         no_failback_to=() if move.starts else stay,
-        returns_to=now.owner if move.return_on_error else 0,
+        returns_to=now.owner if move.return_on_error or replicated_resource(view, group.id) else 0,
     )
     return assignment_result(made, now.owner, target)
 
@@ -112,14 +124,34 @@ def cancel_move(
 
 
 def return_after_failed_move(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, why: Reason, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group back if it did not come online after a move, and if the move request asked for this return."""
+    """Move a group back if it did not come online after a move, and if the move should end with this return."""
     home = now.returns_to
-    if not home or home == now.owner or objection(placement_state, group, home) is not None:
+    why = _failed_start(placement_state.view, now) if home and home != now.owner else None
+    if why is None or objection(placement_state, group, home) is not None:
         return None
     back = stop_assignment(now, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time)
     return assignment_result(replace(back, no_failback_to=now.no_failback_to), now.owner, home)
+
+
+def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:
+    """Return why the group has not come online on its owner for good; None if it has, or if it still can.
+
+    Some failures cause no failover, for example that of a resource on probation. The group goes back after these, too.
+    """
+    fact, intent = view.fact(now), view.intent(now.group)
+    if (why := reason_to_leave(fact, intent)) is not None:
+        return why
+    if fact is None or fact.clear_failures != intent.clear_failures:
+        return None
+    for spec in view.resources_of.get(now.group, {}).values():
+        one = fact.resources.get(spec.id)
+        if one is None or one.is_spare or not (spec.critical and should_be_online(spec, intent)):
+            continue
+        if one.state == "cannot_here" or (one.exhausted and one.state in FAILED_STATES):
+            return Reason(code="resource_failed_for_good", subject=spec.name, detail=one.detail)
+    return None
 
 
 def finish_successful_move(now: Assignment) -> DecisionResult:

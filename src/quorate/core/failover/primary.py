@@ -26,14 +26,22 @@ from quorate.core.failover.replica_answers import (
     awaits_members,
     late_answers_until_s,
     missing_reasons,
+    present_facts,
     primary_data_lost,
     replica_answers,
     replicated_resource,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.choose import choose, objection, place
+from quorate.core.placement.replicas import policy_of, primary_runs
 from quorate.core.placement.state import PlacementState
-from quorate.core.replication.choice import newest, with_new_primary, without_given_up
+from quorate.core.replication.choice import (
+    missing_answers,
+    newest,
+    with_new_primary,
+    without_given_up,
+    without_never_primary,
+)
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
@@ -79,6 +87,27 @@ def leave_lost_data(
     return assignment_result(stop_assignment(now, to, "resource_failed", (why,), decision_time), now.owner, to)
 
 
+def leave_never_primary(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+) -> DecisionResult | None:
+    """Move a group away from a node that should never have the primary, as soon as another node can take it.
+
+    A group gets there before it has resources, or because only this node had every change.
+    """
+    view = placement_state.view
+    spec = replicated_resource(view, group.id)
+    if spec is None or now.owner not in policy_of(view, spec).never_primary or group.locked_from_moving:
+        return None
+    own = present_facts(view, spec.id).get(now.owner)
+    if spec.id not in view.replication and (own is None or own.has_data):
+        return None  # the other nodes may have to copy its data first
+    best, _ = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))
+    if best is None or (spec.id in view.replication and not primary_runs(view, spec)):
+        return None  # the choice could fall on the same node again
+    why = (Reason(code="never_primary", node=now.owner, subject=spec.name), best.reason)
+    return assignment_result(stop_assignment(now, best.node, "cannot_run", why, decision_time), now.owner, best.node)
+
+
 def choose_primary(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
@@ -118,7 +147,15 @@ def _with_newest_replica(
     `accepted` says who has accepted the loss of changes. It is None if no change is lost.
     """
     view = placement_state.view
-    positions = found.positions if accepted is not None else without_given_up(found.record, found.positions)
+    policy = policy_of(view, found.spec)
+    positions = without_never_primary(found.record, found.positions, policy)
+    if not positions:
+        barred = (Reason(code="never_primary", node=node, subject=found.spec.name) for node in sorted(found.positions))
+        return DecisionResult(waits=(*missing_reasons(view, found), *barred))
+    others = {node: position for node, position in positions.items() if node != now.owner}
+    if now.cause == "returned" and others and not missing_answers(found.record, others):
+        positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
+    positions = positions if accepted is not None else without_given_up(found.record, positions)
     top = max(positions.values())
     against = {node: objection(placement_state, group, node) for node, position in positions.items() if position == top}
     able = {node: top for node, reason in against.items() if reason is None}
@@ -127,13 +164,13 @@ def _with_newest_replica(
     ranked = tuple(
         candidate.node for candidate in place(placement_state, group, "failover", owner=now.owner).candidates
     )
-    owner = newest(able, (now.to, *ranked))
+    owner = newest(able, [node for node in (now.to, *ranked) if node not in policy.never_primary])
     has_everything = accepted is None and found.spec.keeps_acknowledged_changes
     chosen = Reason(code="has_every_change" if has_everything else "newest_answer", node=owner, subject=found.spec.name)
     why = (chosen,) if accepted is None else (*missing_reasons(view, found), accepted, chosen)
     made = run_assignment(view, now, owner, now.cause, (*now.reasons, *why), decision_time)
     made = replace(made, returns_to=now.returns_to)
-    record = with_new_primary(found.record, owner, positions, after_loss=accepted is not None)
+    record = with_new_primary(found.record, owner, positions, policy, after_loss=accepted is not None)
     return DecisionResult((Decision(made, None, (owner,), NewPrimary(found.spec.id, record)),))
 
 

@@ -3,12 +3,32 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.resources.workload import Reason, ResourceSpec
+from quorate.core.replication.durability import Policy
+from quorate.model.base import replace
+from quorate.model.resources.replication import Lag, ReplicaFact, ReplicationRecord
+from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
 def possible_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
     """Return the possible owners of a resource, in the order of their numbers."""
     return [node for node in sorted(view.nodes) if not spec.possible_owners or node in spec.possible_owners]
+
+
+def policy_of(view: ClusterView, spec: ResourceSpec) -> Policy:
+    """Return the durability that the properties of a resource choose."""
+
+    def numbers(names: tuple[str, ...]) -> frozenset[int]:
+        folded = {name.casefold() for name in names}
+        return frozenset(
+            node for node, known in view.nodes.items() if folded and known.record.name.casefold() in folded
+        )
+
+    return Policy(
+        synchronous=spec.synchronous_standbys,
+        required=spec.required_standbys,
+        asynchronous=numbers(spec.asynchronous_nodes),
+        never_primary=numbers(spec.never_primary_nodes),
+    )
 
 
 def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
@@ -37,27 +57,68 @@ def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return may_have_data or node in replica_nodes(view, spec)
 
 
+def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaFact | None:
+    """Return the last report of the newest primary, also if its node is down."""
+    known = view.replication.get(spec.id)
+    latest = known.record.durability[-1:] if known is not None else ()
+    fact = view.replicas.get(spec.id, {}).get(latest[0].primary) if latest else None
+    return fact.record if fact is not None else None
+
+
+def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
+    """Return how far the replica of a node is behind, as the primary has last reported. None if that is not known."""
+    primary = report_of_primary(view, spec)
+    return primary.details.lags.get(view.nodes[node].record.name) if primary and node in view.nodes else None
+
+
+def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
+    """Return True if the replica of a node is stalled or has a large lag, so that a choice would wait for it."""
+    fact, lag = view.replicas.get(spec.id, {}).get(node), lag_of(view, spec, node)
+    return (fact is not None and bool(fact.record.details.stall)) or (lag is not None and lag.is_large)
+
+
+def primary_runs(view: ClusterView, spec: ResourceSpec) -> bool:
+    """Return True if a replicated resource is online, and its group is not moving."""
+    known = view.assignments.get(spec.group)
+    if known is None or known.record.phase != "run" or not view.owner_is_up(known.record):
+        return False
+    fact = view.fact(known.record)
+    return fact is not None and spec.id in fact.resources and fact.resources[spec.id].state == "online"
+
+
 def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
     """Return why the replica of a group on this node cannot become primary; None if it can, or if there are no data."""
     assignment = view.assignments.get(group)
     if assignment is None or assignment.record.owner == node:
         return None
     for spec in view.resources_of.get(group, {}).values():
-        known = view.replication.get(spec.id)
-        if not spec.is_replicated or known is None:
-            continue
-        fact = view.replicas.get(spec.id, {}).get(node)
-        if not has_replica(view, spec, node):
-            return Reason(code="no_replica", node=node, subject=spec.name)
-        if fact is None or not fact.record.complete or node in known.record.incomplete:
-            return Reason(code="replica_incomplete", node=node, subject=spec.name)
-        latest = known.record.durability[-1:]
-        if (
-            assignment.record.phase == "run"
-            and view.owner_is_up(assignment.record)
-            and latest
-            and latest[0].primary == assignment.record.owner
-            and node not in latest[0].setting.members
-        ):
-            return Reason(code="replica_behind", node=node, subject=spec.name)
+        if spec.is_replicated and (found := _obstacle(view, spec, assignment.record, node)) is not None:
+            return replace(found, node=node, subject=spec.name)
     return None
+
+
+def _obstacle(view: ClusterView, spec: ResourceSpec, now: Assignment, node: int) -> Reason | None:
+    """Return why a node cannot take over from the owner, without the names of the node and the resource."""
+    known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
+    is_barred = node in policy_of(view, spec).never_primary
+    if known is None:  # data that exist must be copied from their node first
+        return Reason(code="never_primary") if is_barred and not (fact and fact.record.has_data) else None
+    if is_barred and not (now.phase == "choose" and known.record.relies_on(node)):
+        return Reason(code="never_primary")
+    if not has_replica(view, spec, node):
+        return Reason(code="no_replica")
+    if fact is None or not fact.record.complete or node in known.record.incomplete:
+        return Reason(code="replica_incomplete")
+    return Reason(code="replica_behind") if _is_behind(view, spec, now, known.record, node) else None
+
+
+def _is_behind(view: ClusterView, spec: ResourceSpec, now: Assignment, record: ReplicationRecord, node: int) -> bool:
+    """Return True if a complete replica must catch up with the owner before the group can move to it."""
+    latest, is_asynchronous = record.durability[-1:], node in policy_of(view, spec).asynchronous
+    if now.phase != "run" or not view.owner_is_up(now) or not latest or latest[0].primary != now.owner:
+        return False
+    if not primary_runs(view, spec):  # nobody can catch up with it, and it may never have run
+        return not (record.relies_on(node) or is_asynchronous)
+    primary = report_of_primary(view, spec)
+    follows = is_asynchronous and primary is not None and node in primary.followers
+    return not (follows or node in latest[0].setting.members) or is_far_behind(view, spec, node)

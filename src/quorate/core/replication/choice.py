@@ -8,15 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from quorate.core.replication.durability import Policy
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import (
-    ALONE,
-    DurabilityRecord,
-    Position,
-    ReplicaFact,
-    ReplicationRecord,
-    Setting,
-)
+from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaFact, ReplicationRecord
 
 
 class MissingAnswers(LocalValue, kw_only=True):
@@ -67,6 +61,17 @@ def without_given_up(record: ReplicationRecord, positions: Mapping[int, Position
     return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}
 
 
+def without_never_primary(
+    record: ReplicationRecord, positions: Mapping[int, Position], policy: Policy
+) -> dict[int, Position]:
+    """Return the answers without the replicas that must not become primary.
+
+    Such a replica can be the newest one. But no change has waited for it, so the others have all acknowledged changes.
+    That is not so yet while a record still names it. Until then, it can become primary, so that nothing is lost.
+    """
+    return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
+
+
 def newest(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
     """Return the node whose replica has the most changes. `preferred` decides between nodes with equally many."""
     top = max(positions.values())
@@ -75,20 +80,23 @@ def newest(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
 
 
 def with_new_primary(
-    record: ReplicationRecord, primary: int, positions: Mapping[int, Position], *, after_loss: bool = False
+    record: ReplicationRecord,
+    primary: int,
+    positions: Mapping[int, Position],
+    policy: Policy,
+    *,
+    after_loss: bool = False,
 ) -> ReplicationRecord:
     """Return the record that is written together with the assignment that makes `primary` the owner.
 
-    The first setting of the new primary contains all other replicas that have answered. So a record covers every change
+    The first setting of the new primary has the other replicas that have answered. So a record covers every change
     that it acknowledges, from the beginning.
 
     With `after_loss`, answers were missing, and the loss of changes was accepted. The former records are replaced by
     one that names only the new primary. Until the other replicas have caught up, they may lack changes that were not
     lost, and another loss would need another decision.
     """
-    members = tuple(sorted(positions.keys() - {primary}))
-    setting = Setting(members=members, copies=1) if members else ALONE
-    latest = DurabilityRecord(primary=primary, setting=setting)
+    latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
     alone = DurabilityRecord(primary=primary)
     former = tuple(one for one in (alone,) if one != latest) if after_loss else record.durability
     # Data that were taken over can have a higher generation than the record.

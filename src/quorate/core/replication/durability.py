@@ -7,10 +7,10 @@ also if the primary dies between two steps.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import ALONE, DurabilityRecord, Position, ReplicationRecord, Setting
+from quorate.model.resources.replication import DurabilityRecord, Position, ReplicationRecord, Setting
 
 
 class InForce(LocalValue, kw_only=True):
@@ -43,12 +43,43 @@ class UseSetting(LocalValue, kw_only=True):
     setting: Setting
 
 
-def wanted_setting(followers: Mapping[int, Position]) -> Setting:
-    """Return the setting for these complete replicas that follow the primary: one of them must have each change.
+class Policy(LocalValue, kw_only=True):
+    """The durability that the administrator has chosen for a resource."""
 
-    More copies would let commits wait for the slowest replica.
+    synchronous: int = 1
+    """How many replicas must have each change, as long as so many follow."""
+    required: int = 0
+    """With fewer replicas, the primary acknowledges nothing."""
+    asynchronous: frozenset[int] = frozenset()
+    """The nodes for which no change waits."""
+    never_primary: frozenset[int] = frozenset()
+    """No change waits for these nodes either. Otherwise one of them could be the only one that has it."""
+
+    def eligible(self, nodes: Iterable[int]) -> frozenset[int]:
+        """Return those of these nodes that can be members of a setting."""
+        return frozenset(nodes) - self.asynchronous - self.never_primary
+
+    def setting(self, nodes: Iterable[int]) -> Setting:
+        """Return the setting for a primary that relies on these replicas."""
+        members = tuple(sorted(self.eligible(nodes)))
+        return Setting(members=members, copies=max(self.required, min(self.synchronous, len(members))))
+
+
+def record_for_start(record: ReplicationRecord, policy: Policy, available: Collection[int]) -> ReplicationRecord:
+    """Return the record that must be in the database before the chosen primary starts. Often it is `record` itself.
+
+    `available` are the replicas that can be expected to follow. If they are too few, the primary starts without waiting
+    for them: they may need a copy from it first. Its clients can then read changes that only it has. So a record names
+    the primary alone, also if the primary acknowledges nothing.
     """
-    return Setting(members=tuple(sorted(followers)), copies=1) if followers else ALONE
+    primary, setting = record.durability[-1].primary, record.durability[-1].setting
+    members = [node for node in setting.members if node in available]
+    if not policy.required <= setting.copies <= len(members):
+        setting = policy.setting(members)
+    latest = DurabilityRecord(primary=primary, setting=setting)
+    alone = DurabilityRecord(primary=primary)
+    needed = (alone, latest) if len(setting.members) < setting.copies else (latest,)
+    return replace(record, durability=(*(one for one in record.durability if one not in needed), *needed))
 
 
 def next_step(
@@ -57,13 +88,21 @@ def next_step(
     in_force: InForce,
     followers: Mapping[int, Position],
     ordered: Ordered | None,
+    policy: Policy,
+    needing_copy: Collection[int],
 ) -> WriteRecord | UseSetting | None:
     """Return what the primary must do next; None if everything is as it should be, or if it must report first.
 
     `followers` has the position of each complete replica that follows the primary. `ordered` is the last order that the
     primary has not confirmed. As long as there is one, no record is removed.
+
+    If fewer replicas follow than the policy requires, changes wait. The absent members stay in the setting, so that
+    they can still take over. Only those in `needing_copy` leave the records, because they get no new copy before.
     """
-    wanted = wanted_setting(followers)
+    is_short = len(policy.eligible(followers)) < policy.required
+    awaited = {node for node in record.durability[-1].setting.members if node not in needing_copy} if is_short else ()
+    wanted = policy.setting({*followers, *awaited})
+    wanted = replace(wanted, copies=policy.required) if is_short else wanted
     latest = DurabilityRecord(primary=primary, setting=wanted)
     if record.durability[-1:] != (latest,):
         others = tuple(one for one in record.durability if one != latest)
@@ -72,7 +111,9 @@ def next_step(
         return UseSetting(setting=wanted) if ordered.setting != wanted else None
     if in_force.setting != wanted:
         return UseSetting(setting=wanted)
-    caught_up = sum(followers[node] >= in_force.since for node in wanted.members)
+    caught_up = sum(followers[node] >= in_force.since for node in wanted.members if node in followers)
     if len(record.durability) > 1 and caught_up >= wanted.copies:
         return WriteRecord(record=replace(record, durability=(latest,)))
+    if is_short and any(record.relies_on(node) for node in needing_copy if node not in {primary, *wanted.members}):
+        return WriteRecord(record=replace(record, durability=(DurabilityRecord(primary=primary), latest)))
     return None

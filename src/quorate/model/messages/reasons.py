@@ -256,6 +256,19 @@ REASONS: Final[Messages] = {
         "only {node} has data for resource {subject:RESOURCE}",
         cause="A new resource with replicas begins on the node that has data.",
     ),
+    "never_primary": Message(
+        "{node} is in never_primary_nodes of resource {subject:RESOURCE}",
+        cause="The replica of this node only follows the primary, for example for reports or backups.",
+    ),
+    "failover_waits_for_replica": Message(
+        "the failover waits until {node} has applied its log ({detail:STATE})",
+        cause="This replica may have acknowledged changes that the others lack. It can tell that only when it has "
+        "caught up.",
+    ),
+    "commits_wait_afterwards": Message(
+        "commits then wait, because resource {subject:RESOURCE} has too few replicas for its required_standbys",
+        cause="Clients can read. Their commits go on as soon as enough replicas follow the new primary.",
+    ),
     "no_replica": Message(
         "{node} has no replica of resource {subject:RESOURCE}",
         cause="The property `standbys` limits the number of replicas. The preferred owners of the group "
@@ -350,8 +363,8 @@ REASONS: Final[Messages] = {
         cause="The type of the resource sets and removes this lock, for example for a backup.",
     ),
     "returns_on_error": Message(
-        "the request was to return the group to {node} if the group does not come online",
-        cause="The group failed on the target of its move.",
+        "the group goes back to {node} if a move fails",
+        cause="The group failed on the target of its move. It has replicas, or the request asked for this return.",
     ),
     "room_again": Message(
         "{node} can take the group now",
@@ -438,7 +451,8 @@ CAUSES: Final[Messages] = {
     ),
     "cannot_run": Message(
         "its previous owner could not run it",
-        cause="That node lacked a systemd unit or a resource type of the group, or was not a possible owner.",
+        cause="That node lacked a systemd unit or a resource type of the group, or was not a possible owner. Or "
+        "it should never have the primary.",
     ),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "data_found": Message(

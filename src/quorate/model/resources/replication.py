@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
+from quorate.model.amounts import size_text
 from quorate.model.base import Value
 
 Position = tuple[int, ...]
@@ -23,11 +24,14 @@ AGENT_TYPES: Final = "ocf-replicated:"
 """
 
 
-ReplicaRole = Literal["primary", "complete", "catching_up", "stalled", "incomplete", "answered", "silent", "node_down"]
+ReplicaRole = Literal[
+    "primary", "complete", "asynchronous", "catching_up", "stalled", "incomplete", "answered", "silent", "node_down"
+]
 """The role of a replica:
 
 - *primary*: clients use it.
 - *complete*: it follows the primary, which relies on it.
+- *asynchronous*: it follows the primary, but the administrator has chosen that no commit waits for it.
 - *catching_up*: it has a whole copy, but the primary does not rely on it yet.
 - *stalled*: it has a whole copy, but makes no progress, although the primary runs.
 - *incomplete*: it has no whole copy. It gets one as soon as there is a primary.
@@ -47,7 +51,7 @@ AcceptableLoss = Literal["none", "any"]
 class Setting(Value, frozen=True, kw_only=True):
     """Which replicas must have a change before the primary acknowledges it: at least `copies` of `members`.
 
-    Without members, the primary acknowledges changes that only it has.
+    Without copies, the primary acknowledges changes that only it has. With too few members, it acknowledges none.
     """
 
     members: tuple[int, ...] = ()
@@ -108,6 +112,16 @@ class Lag(Value, frozen=True, kw_only=True):
     age_s: int = 0
     """The age of the oldest of these changes, by the clock of the primary."""
 
+    @property
+    def is_large(self) -> bool:
+        """Return True if clients would notice the time that the replica needs to catch up."""
+        return self.size_bytes >= 128 << 20 or self.age_s >= 60
+
+    @property
+    def text(self) -> str:
+        """Return the lag for people, such as `12 MiB, 3 s`."""
+        return size_text(self.size_bytes) + (f", {self.age_s} s" if self.age_s else "")
+
 
 class ReplicaDetails(Value, frozen=True, kw_only=True):
     """What people want to know about a replica. The safety of the data does not depend on it."""
@@ -147,6 +161,14 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
     """The id of the last `ReplicaRequest` for which the replica has restarted, or has begun a new copy."""
+    fits: bool = True
+    """False if the primary cannot continue the data of this replica."""
+    followers: tuple[int, ...] = ()
+    """The nodes whose replicas follow this primary without a backlog."""
+
+    def needs_copy(self, data: str) -> bool:
+        """Return True if the replica can follow a primary with these data only after it has got a new copy."""
+        return not (self.complete and self.data == data and self.fits)
 
     @property
     def counts(self) -> bool:

@@ -93,6 +93,10 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     no node is down (behaviours 04 §13)."""
     acceptable_loss: AcceptableLoss = "none"
     standbys: int = MAX_STANDBYS
+    synchronous_standbys: int = 1
+    required_standbys: int = 0
+    asynchronous_nodes: tuple[str, ...] = ()
+    never_primary_nodes: tuple[str, ...] = ()
     is_replicated: bool = False
     """True if the type runs a replica on each possible owner, of which one is the primary (decision 0202)."""
     keeps_acknowledged_changes: bool = True
@@ -177,7 +181,7 @@ class Move(Value, frozen=True, kw_only=True):
     reason: str = ""
     author: str = ""
     return_on_error: bool = False
-    """If true, the group goes back if it does not come online on the target node."""
+    """If true, the group goes back if it does not come online on the target node. A group with replicas always does."""
     queue: bool = False
     """If true, the request waits until the group can move."""
     cancels: bool = False

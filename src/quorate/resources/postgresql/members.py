@@ -11,6 +11,7 @@ from quorate.resources.long_steps import report_waiting
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.configuration import (
     NAME_PREFIX,
+    NOBODY,
     ReplicationSetting,
     acknowledged_by,
     slot_name,
@@ -33,13 +34,13 @@ RETURN_BYTES: Final = 16 << 20
 """A member stops counting if it has applied so much less than the best replica, and counts again when it is so near."""
 
 
-def without_backlog(applied: Mapping[str, int], members: Collection[str]) -> set[str]:
-    """Return the replicas that are not far behind the best one. `applied` says how far each has applied the log.
+def without_backlog(applied: Mapping[str, int], members: Collection[str], copies: int) -> set[str]:
+    """Return the replicas that are not far behind the best members. `applied` says how far each has applied the log.
 
-    A failover waits until every member has applied its whole log. The best replica always stays, so that each commit
-    still has two copies.
+    A failover waits until every member has applied its whole log. The best members always stay, so that each commit
+    still has its `copies`. Other replicas set no standard, because the cluster may never rely on them.
     """
-    best = max(applied.values(), default=0)
+    best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:copies], default=0)
     return {node for node, end in applied.items() if best - end <= (LEAVE_BYTES if node in members else RETURN_BYTES)}
 
 
@@ -57,10 +58,14 @@ class Members:
         """Commits up to this place in the log may have been acknowledged without waiting for the members."""
 
     async def admit_clients(self, names: tuple[str, ...], copies: int, end: int) -> None:
-        """Let a new primary admit clients when `copies` of these nodes have the log up to `end`."""
+        """Let a new primary admit clients when `copies` of these nodes have the log up to `end`.
+
+        With fewer nodes, it admits them at once, but their commits wait.
+        """
         self._names, self._copies, self._unprotected_until = names, copies, 0
         self.problem, self.lags = "", Lags()
-        await self._wait_for(end)
+        if copies <= len(names):
+            await self._wait_for(end)
         await self._setting.load(replace(self._wanted(), admits_clients=True))
         if wrong := await self._server.query(statements.WRONG_ACCESS):
             raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
@@ -68,6 +73,7 @@ class Members:
     def _wanted(self) -> ReplicationSetting:
         slots = tuple(map(slot_name, self._names)) if self._server.copies_slots else ()
         wanted = acknowledged_by(self._standbys(self._names), self._copies)
+        wanted = wanted if self._copies <= len(self._names) else NOBODY
         return replace(self._setting.current, acknowledged_by=wanted, slots_of_members=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
@@ -87,7 +93,7 @@ class Members:
                 connected_s = now()
             if now() > min(began_s + MEMBERS_LIMIT_S, connected_s + CONNECT_LIMIT_S):
                 raise MembersDoNotFollow(
-                    f"no replica follows the new primary (it waited for {nodes}); it starts again alone"
+                    f"too few replicas follow the new primary (it waited for {nodes}); it starts again without them"
                 )
 
     async def use(self, names: tuple[str, ...], copies: int) -> None:
@@ -101,7 +107,7 @@ class Members:
                 self._unprotected_until = max(self._unprotected_until, end)
         await self._setting.load(self._wanted())
         self._setting.was_overridden = False
-        if copies:
+        if 0 < copies <= len(names):
             await self._server.query(*statements.release_commits(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
@@ -123,7 +129,7 @@ class Members:
         ]
         has = {node: int(on_disk) for node, on_disk, _ in rows if int(on_disk) >= self._unprotected_until}
         applied = {node: int(end) for node, _, end in rows if node in has}
-        return {node: has[node] for node in without_backlog(applied, self._names)}
+        return {node: has[node] for node in without_backlog(applied, self._names, self._copies)}
 
     async def _end_false_standbys(self) -> None:
         """End the sessions that pose as members, and rely on no replica that lacks what they have confirmed.

@@ -4,7 +4,7 @@ Each node has a replica with a log on its disk, and reads the records of the clu
 change as soon as enough replicas have it. Nodes lose power, networks are cut, messages and writes to the cluster
 database arrive late or without an answer, groups are moved, and disks are put back to an older copy. A node that was
 declared lost can still run a primary, which knows nothing of that. The rules of `core.replication` decide everything.
-Some runs have the setting `acceptable_loss=any`.
+Some runs have the setting `acceptable_loss=any`. With `has_policy`, the administrator chooses another durability.
 
 The same seed always gives the same run. The simulation picks one possible event at a time, and has no clock, so every
 waiting time may be over at once.
@@ -17,7 +17,7 @@ from collections import Counter
 from copy import copy
 from itertools import combinations, count
 
-from quorate.core.replication.durability import InForce, Ordered, UseSetting, WriteRecord, next_step
+from quorate.core.replication.durability import InForce, Ordered, Policy, UseSetting, WriteRecord, next_step
 from quorate.core.replication.replica import Follow, NoteComplete, NoteIncomplete, Rebuild, Seal, may_lead, replica_step
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
@@ -30,6 +30,7 @@ from quorate.model.resources.workload import Assignment
 from simulator.replication.accepted_loss import AcceptableLoss, AcceptedLoss
 from simulator.replication.cluster_records import FACT, Records, Write, revised
 from simulator.replication.event_mix import WEIGHTS, cumulative_weights
+from simulator.replication.policies import Policies, draw_policy
 from simulator.replication.replicas import Change, Disk, Node, Primary, position_of
 from simulator.replication.rules import Broke, Broken, ChoiceRules
 
@@ -39,7 +40,7 @@ EVENTS = 600
 class ReplicatedDatabase:
     """Runs one simulation."""
 
-    def __init__(self, seed: int, broken: Broken | None = None) -> None:
+    def __init__(self, seed: int, broken: Broken | None = None, *, has_policy: bool = False) -> None:
         self.chance = random.Random(seed)
         self.broken = broken
         self._rules = ChoiceRules(broken)
@@ -62,20 +63,24 @@ class ReplicatedDatabase:
         """The records as they were before the newest assignment."""
         self.counts: Counter[str] = Counter()
         self._ids = count(1)
+        first, second = (draw_policy(self.chance, numbers) if has_policy else Policy() for _ in range(2))
+        self.policies, self._rules.policy = Policies(first, second, broken), first
+        self._policy_changes_at = self.chance.randrange(2 * EVENTS) if has_policy else None
         if self.chance.random() < 0.8:
             self._begin_with_copies()
 
     def _begin_with_copies(self) -> None:
         """Let all replicas have the same data, because many runs would end before they have."""
         others = tuple(node for node in self.nodes if node != 1)
-        record = DurabilityRecord(primary=1, setting=Setting(members=others, copies=1))
+        record = DurabilityRecord(primary=1, setting=self.policies.first.setting(others))
         self._execute(({}, {"replication": ReplicationRecord(data="data", durability=(record,), generation=1)}))
         for node in self.nodes.values():
             node.disk, node.view = Disk((Change(1, 0),), "data", 1, complete=True), self.records
 
     def run(self) -> None:
         """Run all events. Raise Broke if an acknowledged change is lost, or if no primary works in the end."""
-        for _ in range(EVENTS):
+        for number in range(EVENTS):
+            self.policies.has_changed |= number == self._policy_changes_at
             self._event()
         self.cut.clear()
         for node in self.nodes.values():
@@ -84,6 +89,7 @@ class ReplicatedDatabase:
         for _ in range(60):
             for node in self.chance.sample(list(self.nodes.values()), len(self.nodes)):
                 node.view = self.reader = self.records
+                self.policies.inform(node.number)
                 self.coordinate(lost=False)
                 self.step(node)
                 self.stream(node)
@@ -94,6 +100,8 @@ class ReplicatedDatabase:
                 self.write(node)
         if len(self.acknowledged) == before and not self.counts["disk put back"]:
             raise Broke(f"no primary works although everything is whole again: {self.records}")
+        if self.present is not None and self._policy_changes_at is not None and not self.counts["disk put back"]:
+            self.policies.check_end(self.present, self.nodes)
 
     def _event(self) -> None:
         node = self.nodes[self.chance.choice(list(self.nodes))]
@@ -137,6 +145,7 @@ class ReplicatedDatabase:
             case "step" if node.up and not node.hangs:
                 if self.chance.random() < 0.7 and node.number not in self.cut:
                     node.view = self.records
+                    self.policies.inform(node.number)
                 self.step(node)
                 if self.chance.random() < 0.7:
                     self.report(node)
@@ -217,7 +226,7 @@ class ReplicatedDatabase:
 
     def coordinate(self, *, lost: bool) -> None:
         """Let the coordinator do the next thing. `lost` is True if it believes that the owner is lost."""
-        view, now = self.reader, self.reader.assignment
+        view, now, self._rules.policy = self.reader, self.reader.assignment, self.policies.present
         if now.phase == "run":
             owner = self.nodes[now.owner]
             if lost or not owner.up or now.number <= owner.ended:
@@ -233,7 +242,7 @@ class ReplicatedDatabase:
     def _choose(self, view: Records, now: Assignment) -> None:
         record, facts, number = view.replication, view.facts_by_node(), now.number
         if not record.data:  # no data were created yet, so any node may begin
-            owner = self.chance.choice(list(self.nodes))
+            owner = self.chance.choice([node for node in self.nodes if node not in self._rules.policy.never_primary])
             self._commit(
                 view,
                 ("assignment", "replication"),
@@ -247,14 +256,15 @@ class ReplicatedDatabase:
         owner = self._rules.chosen(record, positions, (now.to, *others))
         after_loss = not owner and bool(positions) and (self.acceptable is not None or self.accepted.holds_for(number))
         if after_loss:
-            owner = self._rules.chosen_after_loss(positions, others)
+            owner = self._rules.chosen_after_loss(record, positions, others)
             self.counts["accepted a loss" if self.acceptable is None else "went on by the setting"] += 1
         if not owner:
             self.counts["waited for answers"] += 1
             return
         made = replace(now, number=number + 1, phase="run", owner=owner, to=0)
         if after_loss and self.acceptable is not None:
-            unchanged = () if self.counts["disk put back"] else positions  # else a disk can differ from its report
+            unchanged = () if self.counts["disk put back"] else self._rules.may_lead(record, positions)
+            # A disk that was put back can differ from its report.
             self.acceptable.chosen(made, (self.nodes[node] for node in unchanged))
         self._commit(
             view,
@@ -305,7 +315,7 @@ class ReplicatedDatabase:
             if not record.data or (self.broken is Broken.CREATE_AGAIN and not disk.log):
                 self._create(node)
             elif may_lead(node.number, record, self._fact(node)) or self.broken is Broken.INCOMPLETE_COUNTS:
-                self._promote(node, now.number, record)
+                self._start(node, now.number, record)
             return
         primary = node.primary
         followers = {
@@ -316,8 +326,13 @@ class ReplicatedDatabase:
         }
         ordered = Ordered(setting=primary.ordered) if primary.ordered is not None else None
         ordered = None if self.broken is Broken.FORGOTTEN_ORDER else ordered
-        match next_step(record, node.number, primary.in_force, followers, ordered):
+        needing_copy = {other for other, fact in view.facts_by_node().items() if fact.needs_copy(record.data)}
+        leaving = self.nodes.keys() - followers if self.broken is Broken.ABSENT_MEMBER_RELEASED else needing_copy
+        leaving = set() if self.broken is Broken.MEMBER_NEVER_RELEASED else leaving
+        policy = self.policies.of(node.number)
+        match next_step(record, node.number, primary.in_force, followers, ordered, policy, leaving):
             case WriteRecord(record=changed):
+                self.policies.check_release(record, changed, is_needed=bool(needing_copy))
                 if self.broken is Broken.RECORD_LATER:
                     self._use(primary, changed.durability[-1].setting)
                 guards = () if self.broken is Broken.NO_GUARD else ("assignment", "replication")
@@ -346,6 +361,21 @@ class ReplicatedDatabase:
         record = ReplicationRecord(data=node.disk.data, durability=alone, generation=1)
         self._commit(node.view, ("assignment", "replication"), node, replication=record)
 
+    def _start(self, node: Node, number: int, record: ReplicationRecord) -> None:
+        """Start the primary, or write the record that it needs first. Sometimes its members do not follow."""
+        if self._policy_changes_at is not None:
+            available = [other for other in self.nodes if self.nodes[other].up] if self.chance.random() < 0.8 else []
+            if (wanted := self.policies.record_for_start(node.number, record, available)) != record:
+                self._commit(node.view, ("assignment", "replication"), node, replication=wanted)
+                return
+        self.policies.check_primary(node.number)
+        self._promote(node, number, record)
+        assert node.primary is not None
+        if len(node.primary.in_force.setting.members) < node.primary.in_force.setting.copies:
+            node.primary.shown = len(node.disk.log)
+            self.counts["started without the required replicas"] += 1
+            self._acknowledge(node.primary)
+
     def _promote(self, node: Node, number: int, record: ReplicationRecord) -> None:
         disk = node.disk
         disk.number, node.follows = number, None
@@ -372,6 +402,7 @@ class ReplicatedDatabase:
             position=position,
             highest=max(position, known.highest) if known is not None else position,
             complete=disk.complete,
+            fits=node.fits,
         )
 
     def report(self, node: Node) -> None:
@@ -425,9 +456,11 @@ class ReplicatedDatabase:
         """
         log, setting = self.nodes[primary.node].disk.log, primary.in_force.setting
         copied = sorted((primary.has.get(node, 0) for node in setting.members), reverse=True)
-        until = len(log) if not setting.copies else copied[setting.copies - 1]
+        until = len(log) if not setting.copies else max([primary.shown, *copied[setting.copies - 1 :]])
         if until <= primary.acknowledged:
             return
+        if until > primary.shown:  # what clients have read must not be lost either
+            self.policies.check_copies(primary, until)
         if log[until - 1].generation != primary.generation and self.broken is not Broken.OLD_GENERATIONS:
             return
         if self.acceptable is not None and primary.number < self.acceptable.number:

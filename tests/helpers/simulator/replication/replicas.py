@@ -38,6 +38,8 @@ class Primary:
     has: dict[int, int] = field(default_factory=dict)
     """How many changes each replica has, as far as the primary knows."""
     acknowledged: int = 0
+    shown: int = 0
+    """How many changes clients could read at once, because the primary has started without waiting for replicas."""
     ordered: Setting | None = None
     """The setting that the service has ordered last, if it is not in force yet."""
 

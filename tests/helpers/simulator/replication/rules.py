@@ -5,7 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from enum import Enum
 
-from quorate.core.replication.choice import answers, missing_answers, newest, with_new_primary, without_given_up
+from quorate.core.replication.choice import (
+    answers,
+    missing_answers,
+    newest,
+    with_new_primary,
+    without_given_up,
+    without_never_primary,
+)
+from quorate.core.replication.durability import Policy
 from quorate.model.base import replace
 from quorate.model.resources.replication import Position, ReplicaFact, ReplicationRecord
 
@@ -35,8 +43,35 @@ class Broken(Enum):
     OTHERS_COUNT_AFTER_LOSS = "after an accepted loss, replicas count before they have caught up"
     GIVEN_UP_COUNTS = "a replica whose changes were given up becomes primary because of its generation"
     ANY_ANSWER_AFTER_LOSS = "after a loss, the preferred replica becomes primary instead of the newest one"
+    ALONE_ALTHOUGH_STRICT = "a running primary goes on with fewer replicas than are required"
+    STARTS_ALONE_ALTHOUGH_STRICT = "a primary that no replica follows starts with fewer replicas than are required"
+    STARTS_WITHOUT_RECORD = "a primary that waits for replicas lets clients read, and no record names it alone"
+    KEEPS_WAITING = "a primary still waits for replicas after the strict mode was switched off"
+    MEMBER_NEVER_RELEASED = "while changes wait, a member that needs a new copy stays in the records"
+    ABSENT_MEMBER_RELEASED = "while changes wait, a member that is only absent leaves the records"
+    ONE_COPY_IS_ENOUGH = "a change waits for one replica, although more are wanted and follow"
+    ASYNCHRONOUS_COUNTS = "a replica that is never synchronous counts as a copy"
+    NEVER_PRIMARY_COUNTS = "a replica that is never primary counts as a copy"
+    NEVER_PRIMARY_IS_CHOSEN = "a replica that is never primary is chosen if it is the newest"
+    NAMED_REPLICA_IGNORED = "a replica that is never primary is ignored, although a record still names it"
 
     __hash__ = object.__hash__
+
+
+OF_POLICIES = (
+    Broken.ALONE_ALTHOUGH_STRICT,
+    Broken.STARTS_ALONE_ALTHOUGH_STRICT,
+    Broken.STARTS_WITHOUT_RECORD,
+    Broken.KEEPS_WAITING,
+    Broken.MEMBER_NEVER_RELEASED,
+    Broken.ABSENT_MEMBER_RELEASED,
+    Broken.ONE_COPY_IS_ENOUGH,
+    Broken.ASYNCHRONOUS_COUNTS,
+    Broken.NEVER_PRIMARY_COUNTS,
+    Broken.NEVER_PRIMARY_IS_CHOSEN,
+    Broken.NAMED_REPLICA_IGNORED,
+)
+"""The rules that matter only if the administrator has chosen another durability."""
 
 
 class Broke(AssertionError):
@@ -48,6 +83,7 @@ class ChoiceRules:
 
     def __init__(self, broken: Broken | None) -> None:
         self.broken = broken
+        self.policy = Policy()
 
     def positions(
         self, record: ReplicationRecord, facts: Mapping[int, ReplicaFact], number: int
@@ -68,25 +104,38 @@ class ChoiceRules:
         if missing or not positions:
             return 0
         positions = self._candidates(record, positions)
+        if not positions:
+            return 0
         if self.broken is Broken.NO_GENERATION:
             positions = {node: position[1:] for node, position in positions.items()}
         return newest(positions, preferred)
 
-    def chosen_after_loss(self, positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
+    def chosen_after_loss(
+        self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]
+    ) -> int:
         """Return the node that becomes primary if the loss of changes is acceptable, and only these replicas answer."""
         if self.broken is Broken.ANY_ANSWER_AFTER_LOSS:
             positions = dict.fromkeys(positions, ())
-        return newest(positions, preferred)
+        positions = self.may_lead(record, positions)
+        return newest(positions, preferred) if positions else 0
 
     def record_of(
         self, record: ReplicationRecord, primary: int, positions: Mapping[int, Position], *, after_loss: bool
     ) -> ReplicationRecord:
         """Return the record that makes this node the primary."""
         positions = positions if after_loss else self._candidates(record, positions)
-        made = with_new_primary(record, primary, positions, after_loss=after_loss)
+        made = with_new_primary(record, primary, positions, self.policy, after_loss=after_loss)
         if after_loss and self.broken is Broken.OTHERS_COUNT_AFTER_LOSS:
             return replace(made, durability=made.durability[-1:])
         return made
 
     def _candidates(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
+        positions = self.may_lead(record, positions)
         return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_given_up(record, positions)
+
+    def may_lead(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
+        """Return the answers of the replicas that can become primary."""
+        if self.broken is Broken.NEVER_PRIMARY_IS_CHOSEN:
+            return positions
+        record = replace(record, durability=()) if self.broken is Broken.NAMED_REPLICA_IGNORED else record
+        return without_never_primary(record, positions, self.policy)

@@ -13,8 +13,9 @@ from quorate.core.authority import purposes
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.first_data import first_data_obstacle
-from quorate.core.placement.replicas import has_replica, replica_nodes
-from quorate.core.replication.durability import Ordered, UseSetting, WriteRecord, next_step
+from quorate.core.failover.replica_answers import present_facts
+from quorate.core.placement.replicas import has_replica, policy_of, replica_nodes
+from quorate.core.replication.durability import Ordered, UseSetting, WriteRecord, next_step, record_for_start
 from quorate.core.replication.replica import (
     Close,
     Create,
@@ -100,7 +101,7 @@ class Replicas:
         record, fact = known.record, self._fact(spec, state, incarnation)
         if not may_lead(self._node, record, fact):
             return None
-        if self._waits_in_vain(record, state):  # the record that it goes on alone is written first
+        if self._record_for_start(spec, record, state) != record:  # that record is written first
             return None
         return Promotion(generation=record.generation, setting=record.durability[-1].setting, reached=fact.highest)
 
@@ -172,15 +173,18 @@ class Replicas:
             missing = set(state.in_force.setting.members) - followers.keys()
             if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
                 return
-            match next_step(known.record, self._node, state.in_force, followers, ordered):
+            facts, policy = present_facts(self._view, spec.id), policy_of(self._view, spec)
+            needing_copy = {node for node, fact in facts.items() if fact.needs_copy(known.record.data)}
+            match next_step(known.record, self._node, state.in_force, followers, ordered, policy, needing_copy):
                 case WriteRecord(record=record):
                     yield record
                 case UseSetting() as setting:
                     yield setting
                 case None:
                     pass
-        elif leads and known is not None and self._waits_in_vain(known.record, state):
-            yield replace(known.record, durability=(*known.record.durability, DurabilityRecord(primary=self._node)))
+        elif leads and known is not None and should_be_online(spec, self._view.intent(spec.group)):
+            if (record := self._record_for_start(spec, known.record, state)) != known.record:
+                yield record
         elif not leads and known is not None and state.in_force is None:
             yield from self._as_standby(spec, assignment, known.record, state, incarnation)
 
@@ -216,14 +220,14 @@ class Replicas:
         number, setting = self._orders.get(resource, (-1, None))
         return Ordered(setting=setting) if state.order != number else None
 
-    def _waits_in_vain(self, record: ReplicationRecord, state: ReplicaState) -> bool:
-        """Return True if a primary that starts relies on replicas that do not follow it, or whose nodes are all lost.
-
-        A primary that runs also goes on alone if no replica follows it.
-        """
-        latest = record.durability[-1]
-        lost = not any(node in self._view.authority.up() for node in latest.setting.members)
-        return latest.primary == self._node and latest.setting.copies > 0 and (lost or state.is_not_followed)
+    def _record_for_start(
+        self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
+    ) -> ReplicationRecord:
+        """Return the record with which the primary starts. It waits for no member that is lost or does not follow."""
+        if record.durability[-1].primary != self._node:
+            return record
+        available = () if state.is_not_followed else self._view.authority.up()
+        return record_for_start(record, policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
         """Return True if the database says that this node has these data. Otherwise they would count as lost."""
@@ -294,6 +298,8 @@ class Replicas:
             problem=state.problem,
             details=state.details,
             request=state.request,
+            fits=state.fits,
+            followers=tuple(sorted(state.followers)),
         )
 
     def _report(
