@@ -63,6 +63,34 @@ groups:
           summary: Resource {{ $labels.resource }} has failed and started again several times in the last hour.
           next_step: See its last failure with "quorate resource show {{ $labels.resource }}".
 
+      - alert: QuorateCommitsWait
+        expr: max by (cluster, group) (quorate_cluster_commits_wait) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Commits in group {{ $labels.group }} wait, because too few replicas follow the primary.
+          next_step: See what helps with "quorate explain group {{ $labels.group }}".
+
+      - alert: QuorateReplicaStalled
+        expr: max by (cluster, group, node) (quorate_cluster_replica_state{state="stalled"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The replica of group {{ $labels.group }} on node {{ $labels.node }} makes no progress.
+          next_step: See the reason with "quorate replica list {{ $labels.group }}".
+
+      - alert: QuorateReplicaLags
+        # A stalled replica and a node that is down have other alerts.
+        expr: >-
+          (max by (cluster, group, node) (quorate_cluster_replica_lag_seconds) >= 60
+          or max by (cluster, group, node) (quorate_cluster_replica_lag_bytes) >= 128 * 1024 * 1024)
+          unless max by (cluster, group, node) (quorate_cluster_replica_state{state=~"stalled|node_down"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The replica of group {{ $labels.group }} on node {{ $labels.node }} is far behind the primary.
+          next_step: Watch it with "quorate replica list {{ $labels.group }}". Check its disk and its long queries.
+
       - alert: QuorateHeartbeatsLost
         # Nothing arrives from a node that is down. That is another alert.
         expr: >-

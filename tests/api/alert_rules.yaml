@@ -61,12 +61,19 @@ tests:
       - {series: 'quorate_node_release{cluster="good", instance="n1"}', values: 3x70}
       - {series: 'quorate_node_release{cluster="good", instance="n2"}', values: 2x70}
       - {series: 'quorate_cluster_functional_level{cluster="good"}', values: 2x70}
+      - {series: 'quorate_cluster_commits_wait{cluster="bad", group="db"}', values: 1x70}
+      - {series: 'quorate_cluster_commits_wait{cluster="good", group="db"}', values: 0x70}
+      - {series: 'quorate_cluster_replica_state{cluster="bad", group="db", node="n2", state="stalled"}', values: 1x70}
+      - {series: 'quorate_cluster_replica_lag_seconds{cluster="bad", group="db", node="n2"}', values: 900x70}
+      - {series: 'quorate_cluster_replica_lag_seconds{cluster="bad", group="db", node="n3"}', values: 900x70}
+      - {series: 'quorate_cluster_replica_lag_bytes{cluster="good", group="db", node="n2"}', values: 4096x70}
     promql_expr_test:
       - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 65m
         exp_samples:
           - {labels: '{alertname="QuorateBackupMissing", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateBackupMissing", cluster="fails"}', value: 1}
+          - {labels: '{alertname="QuorateCommitsWait", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateDatabaseSlow", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateFailover", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateGroupNotAvailable", cluster="bad"}', value: 1}
@@ -76,5 +83,7 @@ tests:
           - {labels: '{alertname="QuorateNoQuorum", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateNodeDown", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateNodeWithoutMetrics", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorateReplicaLags", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorateReplicaStalled", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateResourceRestartsOften", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateUpgradeNotFinished", cluster="bad"}', value: 1}

@@ -14,6 +14,7 @@ from typing import Final
 import httpx2
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
+from in_memory.database_group import DatabaseGroup
 from servers.rest_server import Rest, codes, rest_server
 
 from quorate.control.groups.group import group_offline, group_online
@@ -23,6 +24,7 @@ from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.incident import PhaseDurations
+from quorate.model.resources.replication import Lag
 from quorate.runtime.clock import boot_time_s
 from quorate.schema.groups import MaintenanceRequest
 
@@ -170,6 +172,7 @@ async def prometheus(folder: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClie
 async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_alert_rules(
     rest: Rest, tmp_path: Path
 ) -> None:
+    await (await DatabaseGroup(rest.world).start()).details(1, lags={"node2": Lag()})
     panels = json.loads((MONITORING / "grafana-dashboard.json").read_text())["panels"]
     queries = {target["expr"] for panel in panels for target in panel["targets"]}
     for variable, value in VARIABLES.items():

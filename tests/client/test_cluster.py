@@ -51,7 +51,7 @@ def test_program_reads_the_cluster_through_any_node_by_its_name_or_address(nodes
             assert [resource.name for resource in cluster.resources(text="WEB")] == ["web-server"]
             newest, *older = cluster.history()
             assert (cluster.history(limit=1), cluster.history(after=newest.id)) == ((newest,), tuple(older))
-            assert {change.record.object_name for change in cluster.history(about="web")} == {"web"}
+            assert {change.record.object_name for change in cluster.history(about="web")} == {"web", "web-server"}
             assert cluster.incidents(limit=1) == ()
             assert cluster.status().name == "alpha"
             assert cluster.explain_group("web").running

@@ -35,7 +35,7 @@ from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
 from quorate.model.records import Delete
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
-from quorate.model.resources.replication import DurabilityRecord, ReplicationRecord, Setting
+from quorate.model.resources.replication import DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord, Setting
 from quorate.model.resources.workload import ResourceFlags
 from quorate.node.tasks.alerts import message_of
 from quorate.output.render import plain_lines
@@ -298,7 +298,8 @@ class ReaderStage(GroupStage):
         primary, *members = map(self._number, names.split(" and "))
         for node in (primary, *members):
             self._happens("copied", self._names[node])
-            self.cluster.replica_reports(name, node, _COPY)
+            followers = dict.fromkeys(members if node == primary else (), _COPY.position)
+            self.cluster.replica_reports(name, node, replace(_COPY, followers=followers))
         durability = DurabilityRecord(primary=primary, setting=Setting(members=tuple(members), copies=len(members[:1])))
         self.cluster.put(keys.REPLICATION + name, ReplicationRecord(data="d", durability=(durability,), generation=1))
         return self.settle()
@@ -313,6 +314,28 @@ class ReaderStage(GroupStage):
     def replica_fails(self, name: str, node: str, error: str) -> Iterable[str]:
         self._happens("replica fails", node)
         self.cluster.replica_reports(name, self._number(node), replace(_COPY, problem=error))
+        return self.settle()
+
+    def _replica_details(self, name: str, node: int, details: ReplicaDetails) -> None:
+        followers = dict.fromkeys(self.view.replicas[name][node].record.followers, _COPY.position)
+        self.cluster.replica_reports(name, node, replace(_COPY, details=details, followers=followers))
+
+    def replica_stalls(self, name: str, node: str, why: str) -> Iterable[str]:
+        self._happens("replica fails", node)
+        self._replica_details(name, self._number(node), ReplicaDetails(stall=why))
+        lags = {other: Lag(size_bytes=40 << 20, age_s=95) if other == node else Lag() for other in self._names.values()}
+        primary = self.view.replication[name].record.durability[-1].primary
+        self._replica_details(name, primary, ReplicaDetails(lags=lags))
+        return self.settle()
+
+    def needs_restart(self, name: str, setting: str) -> Iterable[str]:
+        for node in self.view.replicas[name]:
+            self._happens("needs a restart", self._names[node])
+            self._replica_details(name, node, ReplicaDetails(pending=(setting,)))
+        return self.settle()
+
+    def is_strict(self, name: str) -> Iterable[str]:
+        self.cluster.put(keys.SPEC_RESOURCE + name, replace(self.view.resources[name].record, required_standbys=1))
         return self.settle()
 
     # ---------------------------------------------------------------- time
@@ -378,6 +401,9 @@ class ReaderStage(GroupStage):
         Verb("the data of {name} are on {names...}", copied),
         Verb("the replicas of {name} answer on {names...}", replicas_answer),
         Verb("the replica of {name} on {node} fails: {error...}", replica_fails),
+        Verb("the replica of {name} on {node} stalls: {why...}", replica_stalls),
+        Verb("{name} needs a restart for {setting}", needs_restart),
+        Verb("{name} is in strict mode", is_strict),
         Verb("{amount} {unit} pass", time_passes),
         *GroupStage.verbs,
     )

@@ -186,6 +186,8 @@ class SmallCluster:
             complete=state.complete,
             has_data=state.complete,
             problem=state.problem,
+            details=state.details,
+            followers=tuple(state.followers),
         )
         self.put(keys.fact_replica(node, resource), fact)
 

@@ -127,6 +127,7 @@ class Truth:
         )
         is_open = self.is_up(node) and self.asked(node) in {"", "resumed"} and not self.times("maintained", node)
         has_copy = self.has_data(node) or not any(event.what == "copied" for event in self.events)
+        has_copy = has_copy and not self.times("replica fails", node)
         return is_open and is_possible and has_copy and not self.has_rival(node) and not self.times("lacks unit", node)
 
     def are_best(self, nodes: list[str]) -> bool:
@@ -184,6 +185,16 @@ def _node_row(t: Truth, node: str, state: str, groups: str) -> bool:
     expected = {"suspended"} if t.times("cut off", node) else expected if t.is_up(node) else {"down"}
     expected = {"joining"} if t.is_joining(node) else expected
     return state in expected and runs <= set(each(groups)) and not elsewhere
+
+
+def _replica_is(t: Truth, node: str, role: str) -> bool:
+    is_stalled = bool(t.times("replica fails", node))
+    return {
+        "primary": t.runs(t.group, node) or t.has_failed(t.group, node),
+        "down": not t.is_up(node),
+        "incomplete": not t.times("copied", node),
+        "stalled": is_stalled,
+    }.get(role, t.has_data(node))
 
 
 def _recovered(t: Truth, places: str, after_s: str) -> bool:
@@ -334,7 +345,16 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"may be only on {N}, or on {Ns}": lambda t, n, ns: t.came_online(t.group, n) and all(map(t.has_data, each(ns))),
     r"on {N} had every acknowledged change|^  {N}  +(?:complete|silent)$": lambda t, *ns: t.has_data("".join(ns)),
     r"wait for the replica on node {N}": lambda t, n: t.has_data(n),
-    r"^  {N}  +primary$": lambda t, n: t.runs(t.group, n) or t.has_failed(t.group, n),
+    r"{N} +(primary|complete|incomplete|stalled|silent|down)(?:$|,|  | \()": _replica_is,
+    r"^  {G}  +(?=n\d+ [a-z])": lambda t, g: any(one.is_replicated for one in t.members(g)),
+    r"quorate replica rebuild {G} --node {N}": lambda t, _, n: t.times("replica fails", n),
+    r"on (?:node )?{N} (?:has not caught up|makes no progress)": lambda t, n: t.times("replica fails", n),
+    r"needs a restart on {Ns}.*quorate replica restart {G}": lambda t, ns, _: all(
+        t.times("needs a restart", n) for n in each(ns)
+    ),
+    r"commits in group {G} wait": lambda t, g: t.is_served(g) and sum(map(t.has_data, t.nodes())) == 1,
+    r"wait for {N} to catch up: quorate replica list {G}": lambda t, n, _: t.is_up(n) and not t.has_data(n),
+    r"start node {N}(?=;)": lambda t, n: not t.is_up(n),
     r"^  {N}  +node down$|for which the group waits: {N}": lambda t, *ns: not t.is_up("".join(ns)),
     # what would help
     r"(?:start|if) {Ns} (?:on its machine|again|is certainly off)|start {Ns}$": lambda t, *ns: (

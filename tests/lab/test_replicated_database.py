@@ -206,9 +206,75 @@ def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> 
     trial.wait_for_replicas()
 
 
+def replicas_of(scenario: Scenario) -> ReplicationView:
+    return decode(encode(scenario.ask("replica", "list", "db")), ReplicationView)
+
+
 def pending_of(scenario: Scenario) -> list[list[str]]:
-    replicas = decode(encode(scenario.ask("replica", "list", "db")), ReplicationView).replicas
-    return [list(one.pending) for one in replicas]
+    return [list(one.pending) for one in replicas_of(scenario).replicas]
+
+
+@pytest.mark.soak
+def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+
+    def change(*values: str) -> None:
+        scenario.cli(1, "resource", "set", "postgres", *values)
+
+    def waits_for(setting: str) -> None:
+        question = "SHOW synchronous_standby_names"
+        scenario.until(f"commits wait for {setting}", lambda: setting in answer_of(scenario, primary, question))
+
+    trial.wait_for_replicas()
+    primary = primary_of(scenario)
+    change("synchronous_standbys=2", "required_standbys=1")
+    waits_for("ANY 2")
+    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+        assert [check.fault for check in let_fail(trial, clients, 2, print)] == ["", ""]
+        trial.wait_for_replicas()
+        primary = primary_of(scenario)
+        member, reader = (node for node in ("node1", "node2", "node3") if node != primary)
+        change("synchronous_standbys=1", f"never_primary_nodes={reader}")
+        waits_for(f'ANY 1 ("quorate:{member}")')
+        with pytest.raises(LabError, match="never_primary_nodes"):
+            scenario.cli(1, "group", "move", "db", "--to", reader)
+
+        rule = "chain output { type filter hook output priority 0; tcp dport 5432 reject with tcp reset; }"
+        shell_on(scenario, member, f"nft 'table ip test {{ {rule}; }}'")
+        try:
+            scenario.until("the status says so", lambda: "required_standbys=0" in str(scenario.ask("status")))
+            write = f'ADDRESS=127.0.0.1; timeout --signal KILL 7 {PSQL} "CREATE TABLE waited ()"; echo $?'
+            assert shell_on(scenario, primary, write) == "137\n", "the other replica does not count"
+            assert answer_of(scenario, primary, "SELECT count(*) > 0 FROM written") == "t\n"
+            shell_on(scenario, member, f"rm -r {DISK}/data")  # it gets no copy while the primary relies on it
+        finally:
+            shell_on(scenario, member, "nft delete table ip test")
+        scenario.until("commits go on", lambda: answer_of(scenario, member, "TABLE waited") == "", 90)
+        assert clients.can_write()
+        check_nothing_lost(clients.lost())
+    change("required_standbys=0", "never_primary_nodes=")
+    trial.wait_for_replicas()
+
+
+@pytest.mark.soak
+def test_move_goes_back_if_the_group_fails_after_the_promotion(scenario: Scenario) -> None:
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    former = primary_of(scenario)
+    target = "node2" if former != "node2" else "node3"
+    shell_on(scenario, former, f"cp /bin/sleep {DISK}/program")
+    program = ("--type", "generic_application", "--set", "user=root", "--set", f"command_line={DISK}/program infinity")
+    scenario.cli(1, "resource", "create", "app", "--group", "db", *program, "--depends-on", "[postgres]")
+    scenario.cli(1, "group", "start", "db", "--wait")
+    with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
+        with pytest.raises(LabError, match=f"could not start on {target}.*it runs on {former}"):
+            scenario.cli(1, "group", "move", "db", "--to", target, "--wait")
+        trial.wait_for_replicas()
+        assert primary_of(scenario) == former
+        assert clients.can_write()
+        check_nothing_lost(clients.lost())
+    scenario.cli(1, "resource", "stop", "app", "--wait")
+    scenario.cli(1, "resource", "delete", "app")
 
 
 def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: Scenario) -> None:

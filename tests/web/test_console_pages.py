@@ -23,7 +23,14 @@ from quorate.model.incident import Incident, IncidentGroup, PhaseDurations
 from quorate.model.membership import MemberRecord
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.probation import digest_of
-from quorate.model.resources.replication import DurabilityRecord, ReplicaFact, ReplicationRecord, Setting
+from quorate.model.resources.replication import (
+    DurabilityRecord,
+    Lag,
+    ReplicaDetails,
+    ReplicaFact,
+    ReplicationRecord,
+    Setting,
+)
 from quorate.model.resources.workload import GroupSpec, ResourceFact
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
@@ -105,10 +112,12 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     world = browser.world
     spec = next(iter(world.view.resources_of[world.group_id("web")].values()))
     record = DurabilityRecord(primary=1, setting=Setting(members=(2,), copies=1))
-    replica = ReplicaFact(incarnation="2.a", data="d", complete=True)
+    replica = ReplicaFact(incarnation="2.a", data="d", complete=True, details=ReplicaDetails(pending=("port",)))
+    lags = ReplicaDetails(lags={"node2": Lag(size_bytes=2048, age_s=3)})
     await world.put(
         (keys.SPEC_RESOURCE + spec.id, replace(spec, is_replicated=True)),
         (keys.REPLICATION + spec.id, ReplicationRecord(data="d", durability=(record,))),
+        (keys.fact_replica(1, spec.id), replace(replica, incarnation="1.a", details=lags)),
         (keys.fact_replica(2, spec.id), replica),
     )
     await browser.person("ann", "operator")
@@ -116,6 +125,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     page = (await browser.http.get("/groups/web")).text
     assert "Each change is on node1 and on node2 before it is acknowledged." in page
     assert re.search(r">node1</a></th>\s*<td>.*primary</td>", page)
+    assert "<td>2 KiB, 3 s</td><td>needs a restart for port</td>" in page
     for shown in (show_group(world, "web"), explain_group_view(world, "web")):
         text = "\n".join(plain_lines(page_of(shown)))
         assert "each change is on node1 and on node2 before it is acknowledged" in text

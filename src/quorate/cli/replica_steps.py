@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final, Literal
 
 from quorate.cli.other_machines import say_step
-from quorate.cli.session import Session
+from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
@@ -53,8 +53,13 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     others = [one.node for one in found.replicas if one.node != primary and one.role != "node_down"]
     if unfit := [one.node for one in found.replicas if one.node in others and one.role == "incomplete"]:
         raise Refused([error("replica_not_there", where="group", group=group, node=listed(unfit))])
-    move = MoveRequest(return_on_error=True)
+    move = MoveRequest()
     planned = session.change("POST", "groups", group, "move", body=move, preview=True)  # refuses before any restart
+    for node in others:
+        asked = session.change("POST", "groups", group, "restart-replica", body=ReplicaChoice(node=node), preview=True)
+        if asked.warnings:  # commits will wait; that is the same for each replica
+            print_problem(asked.warnings[0])
+            break
     if session.preview:
         say_step(f"the replicas on {listed(others)} would restart, one after the other; then:")
         return planned

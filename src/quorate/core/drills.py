@@ -70,6 +70,9 @@ def objections(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> 
             found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:
         found += _node_failure_objections(view, drill, name, decision_time.wall_s)
+        moved = (step.group for step in loss.moved if any(why.code == "commits_wait_afterwards" for why in step.delays))
+        if waiting := sorted(view.groups[group].record.name for group in (*loss.commits_wait, *moved)):
+            found.append(error("drill_stops_commits", where="drill", node=name, groups=", ".join(waiting)))
     return found
 
 

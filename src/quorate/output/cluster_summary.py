@@ -114,6 +114,9 @@ def unserved(status: ClusterStatus) -> list[GroupView]:
 def served(status: ClusterStatus) -> Answer:
     """Answer if everything is served."""
     if not (missing := unserved(status)):
+        for group in status.groups:
+            if group.replication is not None and group.replication.commits_wait:
+                return Answer("fail", "has commits that wait for replicas", f"/groups/{group.name}", group.name)
         return Answer("on", "All served" if status.groups else "No groups yet", "/groups")
     failed = [group for group in missing if not is_under_way(group)]
     sign, words = ("fail", "not served") if failed else ("half", "starting or stopping")

@@ -26,10 +26,16 @@ def preview_page(found: Preview) -> Page:
     sections = [Section(sentences=tuple(head)), Section("Steps", sentences=steps)]
     if left or proof:
         sections.append(Section("Not online afterwards", sentences=(*proof, *left)))
+    if found.commits_wait:
+        sections.append(Section("Where clients would wait", sentences=tuple(map(_commits_wait, found.commits_wait))))
     if found.waiting:
         waits = tuple(f"group {one.group} stays on {one.node}: {'; '.join(one.why)}" for one in found.waiting)
         sections.append(Section("Groups that would have to wait", sentences=waits))
     return Page(tuple(sections))
+
+
+def _commits_wait(group: str) -> str:
+    return f"commits in group {group} wait, because too few replicas are left for required_standbys"
 
 
 def _further_losses_text(count: int) -> str:
@@ -61,7 +67,7 @@ def step_sentence(step: StepView) -> str:
             text += f" after {away}" if away else ""
         case _:
             text = f"group {step.group}: {step.what} {step.target}"
-    return text + anyway + why
+    return text + anyway + why + (f"; but {'; '.join(step.delays)}" if step.delays else "")
 
 
 def unserved_sentence(one: UnservedView) -> str:
@@ -91,6 +97,14 @@ def forecast_page(found: Forecast) -> Page:
     sections = [Section("Effect of each loss", table=table)]
     if text:
         sections.append(Section("Why these groups have no failover target", sentences=text))
+    delays = tuple(
+        f"without {loss.lost}: group {step.group} moves, but {delay}"
+        for loss in found.losses
+        for step in loss.moves
+        for delay in step.delays
+    ) + tuple(f"without {loss.lost}: {_commits_wait(group)}" for loss in found.losses for group in loss.commits_wait)
+    if delays:
+        sections.append(Section("Where clients would wait", sentences=delays))
     return Page(tuple(sections))
 
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from quorate.model.amounts import size_text
 from quorate.model.shown_text import listed, readable
 from quorate.output.page import Section, Table
-from quorate.schema.objects import ReplicationView, ReplicaView
+from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
 
 
 def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
@@ -19,11 +18,24 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
     return (Section(f"Replicas of resource {found.resource}", sentences=(found.acknowledged,), table=table),)
 
 
+def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section, ...]:
+    """Return a section with one row for each group that has replicas; nothing if no group has any."""
+    rows = tuple(
+        (group.name, ", ".join(map(_in_short, group.replication.replicas)))
+        for group in groups
+        if group.replication is not None
+    )
+    return (Section(title, table=Table(("group", "replicas"), rows)),) if rows else ()
+
+
+def _in_short(replica: ReplicaView) -> str:
+    behind = f" ({lag_text(replica)} behind)" if replica.lag is not None and replica.lag.size_bytes else ""
+    return f"{replica.node} {'down' if replica.role == 'node_down' else readable(replica.role)}{behind}"
+
+
 def lag_text(replica: ReplicaView) -> str:
     """Return how far a replica is behind, such as `12 MiB, 3 s`. Return an empty text if that is not known."""
-    if replica.lag is None:
-        return ""
-    return size_text(replica.lag.size_bytes) + (f", {replica.lag.age_s} s" if replica.lag.age_s else "")
+    return replica.lag.text if replica.lag is not None else ""
 
 
 def notes_of(replica: ReplicaView) -> str:

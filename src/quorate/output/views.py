@@ -16,7 +16,7 @@ from quorate.output.incidents import incident_list_page, incident_page
 from quorate.output.networks import interface_page, interface_table, matrix_page, network_page, network_table
 from quorate.output.page import Page, Section, Table, rest_of_list
 from quorate.output.property_value import value_text
-from quorate.output.replicas import replicas_section
+from quorate.output.replicas import replicas_section, replicas_summary
 from quorate.output.status import cluster_facts, is_outdated, status_headline
 from quorate.output.times import plain_time
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
@@ -185,6 +185,7 @@ def _cluster(status: ClusterStatus) -> Page:
             Section(sentences=(status_headline(status),)),
             *_problems(status.problems),
             *((Section(f"Groups{old}", table=_groups(status.groups)),) if status.groups else ()),
+            *replicas_summary(status.groups, f"Replicas{old}"),
             Section(f"Nodes{old}", table=_nodes(status.nodes)),
             *((Section(f"Networks{old}", table=network_table(status.networks)),) if status.networks else ()),
             Section("Cluster", facts=cluster_facts(status)),

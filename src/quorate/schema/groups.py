@@ -21,7 +21,7 @@ class MoveRequest(Value, frozen=True, kw_only=True):
 
     to: str = ""
     return_on_error: bool = False
-    """Move the group back if it does not come online on the target node."""
+    """Move the group back if it does not come online on the target node. A group with replicas always goes back."""
     queue: bool = False
     """True if the request should wait while the group cannot move.
 

@@ -214,6 +214,8 @@ class ReplicationView(Value, frozen=True, kw_only=True):
     acknowledged: str
     """Says which nodes have a change before it is acknowledged."""
     replicas: tuple[ReplicaView, ...]
+    commits_wait: bool = False
+    """True if fewer replicas follow the primary than the property `required_standbys` demands."""
 
 
 class GroupView(Value, frozen=True, kw_only=True):

@@ -31,6 +31,8 @@ class StepView(Value, frozen=True, kw_only=True):
     This is the time that its resources took to stop and to start last time. Only a step that moves a group, or that
     starts stopped resources again, has it.
     """
+    delays: tuple[str, ...] = ()
+    """What the clients of a replicated database would wait for, such as a replica that is far behind."""
 
 
 class UnservedView(Value, frozen=True, kw_only=True):
@@ -82,6 +84,8 @@ class Preview(Value, frozen=True, kw_only=True):
     """
     needs_proof: tuple[str, ...] = ()
     """The groups that would wait until somebody proves that a lost node is off."""
+    commits_wait: tuple[str, ...] = ()
+    """The groups that would stay online, but whose commits would wait, because too few replicas are left."""
 
 
 class LossView(Value, frozen=True, kw_only=True):
@@ -113,6 +117,8 @@ class LossView(Value, frozen=True, kw_only=True):
     Groups that are offline already are not included.
     """
     needs_proof: tuple[str, ...] = ()
+    commits_wait: tuple[str, ...] = ()
+    """The groups that would stay online, but whose commits would wait, because too few replicas are left."""
 
 
 class Forecast(Value, frozen=True, kw_only=True):

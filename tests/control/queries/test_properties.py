@@ -146,7 +146,8 @@ async def test_new_group_and_new_resource_have_the_default_properties(world: Nod
         if wanted is None:
             of_type: dict[str, PropertyValue] = {"stop_failure_action": "end", "separate_monitor": False}
             wanted = of_type.get(definition.name, getattr(manifest.timeouts, definition.name, None))
-        assert resource.common[definition.name] == wanted, definition.name
+        shown = resource.common[definition.name]
+        assert (list(shown) if isinstance(shown, tuple) else shown) == wanted, definition.name
 
 
 @pytest.mark.conformance("PP-02")

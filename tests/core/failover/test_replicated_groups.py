@@ -33,10 +33,11 @@ from quorate.model.base import encode, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.records import Committed, Position
-from quorate.model.resources.replication import ALONE, DurabilityRecord, Setting
-from quorate.model.resources.workload import GroupIntent, GroupSpec, Move, Reason, ResourceSpec
+from quorate.model.resources.replication import ALONE, DurabilityRecord, Lag, ReplicaDetails, Setting
+from quorate.model.resources.workload import GroupIntent, GroupSpec, Move, Reason, ResourceSpec, ResourceState
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.outputs import ReplicaOrder
+from quorate.node.service.decisions.replicas import REPORT_INTERVAL_S
 from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmOffRequest
 
@@ -119,7 +120,7 @@ class ReplicatedCluster(SmallCluster):
             case Follow(primary=primary, number=number) | Rebuild(primary=primary, number=number):
                 source = self.replicas[primary]
                 state = replace(state, number=number, data=source.data, position=source.position)
-                state = replace(state, complete=True, is_exact=True)
+                state = replace(state, complete=True, is_exact=True, fits=True)
                 self.replicas[primary] = replace(source, followers={**source.followers, node: state.position})
             case UseSetting(setting=setting):
                 in_force = InForce(setting=setting, since=state.position)
@@ -150,6 +151,29 @@ class ReplicatedCluster(SmallCluster):
     def change(self, **values: object) -> None:
         """Change settings of the replicated resource."""
         self.put(keys.SPEC_RESOURCE + "r", replace(self.view.resources["r"].record, **values))
+
+    def move(self, to: int) -> None:
+        """Let a person move the group, and let the nodes do that."""
+        self.put(keys.INTENT_GROUP + "g", replace(self.view.intent("g"), move=Move(id=f"to {to}", to=to)))
+        self.run()
+
+    def disconnect(self, node: int, **state: object) -> None:
+        """Let a replica stop following the primary. It then has this state."""
+        primary = self.replicas[self.owner]
+        followers = {other: position for other, position in primary.followers.items() if other != node}
+        self.replicas[self.owner] = replace(primary, followers=followers)
+        self.replicas[node] = replace(self.replicas[node], **state)
+        self.run()
+
+    @property
+    def owner(self) -> int:
+        return self.view.assignments["g"].record.owner
+
+    @property
+    def in_force(self) -> Setting | None:
+        """The setting by which the primary works; None if no primary runs."""
+        in_force = self.replicas[self.owner].in_force
+        return in_force.setting if in_force is not None else None
 
     def accept_loss(self) -> None:
         """Let a person run `quorate group start g --accept-loss`."""
@@ -462,6 +486,205 @@ def test_planned_move_waits_until_the_replica_has_caught_up() -> None:
     cluster.put(keys.REPLICATION + "r", replace(record, durability=(behind,)))
     assert objection(cluster.view, group, 2) is None
     assert objection(cluster.view, group, 3) == Reason(code="replica_behind", node=3, subject="r")
+
+
+@pytest.mark.parametrize("state", ["cannot_here", "cannot_anywhere"])
+@pytest.mark.parametrize("has_new_setting", [False, True])
+def test_move_that_fails_goes_back_by_default(state: ResourceState, has_new_setting: bool) -> None:
+    cluster = running()
+    if has_new_setting:  # so the resource is on probation, and its failure causes no failover
+        cluster.change(properties={"ssl": "on"})
+    cluster.failing["r", 3] = state
+    cluster.move(3)
+    made = cluster.view.assignments["g"].record
+    assert (made.owner, made.cause, cluster.in_force) == (1, "returned", Setting(members=(2, 3), copies=1))
+
+
+def test_move_goes_back_although_the_failed_primary_has_begun_a_new_generation() -> None:
+    class FailsAfterPromotion(ReplicatedCluster):
+        @override
+        def _obey_order(self, node: int, order: ReplicaOrder) -> None:
+            if self.owner != 3 or isinstance(order.step, Seal):  # nobody can follow it
+                super()._obey_order(node, order)
+            if node == self.owner == 3 and self.view.assignments["g"].record.cause == "returned":
+                self.replicas[3] = replace(self.replicas[3], position=(2, 1))
+
+    cluster = FailsAfterPromotion()
+    cluster.run()
+    cluster.failing["r", 3] = "cannot_here"
+    cluster.move(3)
+    assert (cluster.owner, cluster.view.replication["r"].record.generation) == (1, 3)
+
+
+def test_former_primary_need_not_catch_up_with_a_primary_that_does_not_run() -> None:
+    cluster = running()
+    cluster.move(3)
+    cluster.reports("r", "cannot_anywhere", "a wrong setting")
+    cluster.run()
+    record = replace(cluster.view.replication["r"].record, durability=(any_one_of(1, 2, 3), any_one_of(3, 2)))
+    cluster.put(keys.REPLICATION + "r", record)
+    assert (cluster.owner, objection(cluster.view, cluster.view.groups["g"].record, 1)) == (3, None)
+
+
+def running(**values: object) -> ReplicatedCluster:
+    """Return a cluster whose resource has these settings, and runs."""
+    cluster = ReplicatedCluster()
+    cluster.change(**values)
+    cluster.run()
+    return cluster
+
+
+def test_commits_wait_for_as_many_replicas_as_are_wanted_and_follow() -> None:
+    cluster = running(synchronous_standbys=2)
+    assert roles(cluster)[0] == "each change is on node n1 and on n2 and n3 before it is acknowledged"
+    cluster.down(3)
+    cluster.run()
+    assert cluster.in_force == Setting(members=(2,), copies=1)
+
+
+def test_new_database_in_strict_mode_runs_but_acknowledges_nothing_until_a_replica_follows() -> None:
+    cluster = ReplicatedCluster()
+    cluster.change(required_standbys=1, possible_owners=(1,))
+    cluster.run()
+    assert cluster.in_force == Setting(copies=1)
+    assert "its commits wait: they need 1 replica" in cluster.explanation()
+    cluster.change(possible_owners=())
+    cluster.run()
+    assert (cluster.durability, cluster.explanation()) == ((any_one_of(1, 2, 3),), "")
+
+
+def test_replica_that_was_away_while_commits_waited_takes_over_without_a_loss() -> None:
+    cluster = running(required_standbys=1, standbys=1)
+    cluster.down(2)
+    cluster.run()
+    assert cluster.durability == (any_one_of(1, 2),)
+    assert "start node n2; or allow commits with fewer copies: quorate resource set r req" in cluster.explanation()
+    cluster.down(1)
+    cluster.up(2)
+    cluster.run()
+    assert (cluster.owner, cluster.in_force) == (2, Setting(copies=1))
+
+
+def test_primary_that_waits_goes_on_alone_when_the_strict_mode_is_switched_off() -> None:
+    cluster = running(required_standbys=1, standbys=1)
+    cluster.down(2)
+    cluster.run()
+    cluster.change(required_standbys=0)
+    cluster.run()
+    assert (cluster.in_force, cluster.durability) == (ALONE, (any_one_of(1),))
+
+
+def test_only_member_gets_a_new_copy_in_strict_mode() -> None:
+    cluster = running(required_standbys=1, standbys=1)
+    cluster.disconnect(2, fits=False)
+    assert cluster.replicas[2].fits
+    assert cluster.durability == (any_one_of(1, 2),)
+
+
+def test_primary_in_strict_mode_that_no_replica_follows_starts_but_acknowledges_nothing() -> None:
+    cluster = running(required_standbys=1)
+    replicas, spec = cluster._group_owners[1].replicas, cluster.view.resources["r"].record
+    replicas.reported("r", replace(cluster.replicas[1], in_force=None, is_not_followed=True))
+    (request,) = replicas.step("g", cluster.now, cluster.incarnation(1), frozenset())
+    assert isinstance(request, CommitRequest)
+    cluster.commit(request.guards, request.writes)
+    promotion = replicas.promotion(spec, cluster.incarnation(1))
+    assert promotion is not None
+    assert (promotion.setting, cluster.durability[-2]) == (Setting(copies=1), any_one_of(1))
+
+
+def test_accepted_loss_does_not_end_the_strict_mode() -> None:
+    cluster = running(required_standbys=1)
+    cluster.down(1, "fenced")
+    cluster.down(3)
+    cluster.run()
+    cluster.accept_loss()
+    cluster.run()
+    assert (cluster.owner, cluster.in_force) == (2, Setting(copies=1))
+
+
+def test_asynchronous_replica_is_no_member_but_can_get_the_primary() -> None:
+    cluster = running(asynchronous_nodes=("N3",))
+    assert (cluster.durability, roles(cluster)[3]) == ((any_one_of(1, 2),), "asynchronous")
+    cluster.move(3)
+    assert cluster.durability == (any_one_of(3, 1, 2),)
+
+
+def test_replica_that_is_never_primary_is_not_chosen_although_it_is_the_newest() -> None:
+    cluster = running(never_primary_nodes=("n3",))
+    assert objection(cluster.view, cluster.view.groups["g"].record, 3) == Reason(
+        code="never_primary", node=3, subject="r"
+    )
+    cluster.write(5, 3)  # nobody has acknowledged these changes
+    cluster.down(1)
+    cluster.run()
+    assert (cluster.owner, cluster.durability) == (2, (any_one_of(2),))
+
+
+def test_replica_that_alone_has_every_change_is_primary_only_until_another_one_has_them() -> None:
+    cluster = running()
+    cluster.write(5, 3)
+    cluster.down(1)
+    cluster.change(never_primary_nodes=("n3",))
+    cluster.run()
+    assert (cluster.owner, cluster.view.assignments["g"].record.former) == (2, 3)
+    assert cluster.replicas[2].position[1] > 5
+
+
+def test_group_waits_if_only_a_replica_that_is_never_primary_is_left() -> None:
+    cluster = running(never_primary_nodes=("n3",), acceptable_loss="any")
+    cluster.silent.add(2)
+    cluster.down(1)
+    cluster.run()
+    cluster.down(2)
+    cluster.run()
+    assert "n3 is in never_primary_nodes" in cluster.explanation()
+    assert "quorate resource set 'r' never_primary_nodes=" in cluster.explanation()
+
+
+def test_first_data_are_not_created_on_a_node_that_is_never_primary() -> None:
+    cluster = ReplicatedCluster()
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
+    cluster.run()
+    cluster.change(never_primary_nodes=("n1",))
+    cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=True))
+    cluster.run()
+    assert {state.data for state in cluster.replicas.values()} == {"data of 2"}
+
+
+def predicted_move(cluster: ReplicatedCluster) -> tuple[int, list[str]]:
+    """Return where the group would go if n1 were lost, and what its clients would wait for."""
+    time = decision_time_at(cluster.view, cluster.wall_s(), {}, {})
+    move = loss_of(cluster.view, {1}, time, needs_majority=False).prediction.steps[0]
+    return move.target, [in_words(cluster.view, reason) for reason in move.delays]
+
+
+@pytest.mark.parametrize(
+    ("node", "details", "words"),
+    [
+        (2, ReplicaDetails(stall="it is paused"), "it is stalled"),
+        (1, ReplicaDetails(lags={"n2": Lag(size_bytes=1 << 20, age_s=90)}), "it is 1 MiB, 90 s behind"),
+    ],
+)
+def test_forecast_says_that_a_failover_waits_for_a_member_that_is_far_behind(
+    node: int, details: ReplicaDetails, words: str
+) -> None:
+    cluster = running()
+    assert predicted_move(cluster) == (2, [])
+    cluster.replicas[node] = replace(cluster.replicas[node], details=details)
+    cluster.now += REPORT_INTERVAL_S
+    cluster.run()
+    assert predicted_move(cluster) == (3, [f"the failover waits until n2 has applied its log ({words})"])
+    refused = objection(cluster.view, cluster.view.groups["g"].record, 2)
+    assert refused == Reason(code="replica_behind", node=2, subject="r")
+    cluster.change(synchronous_standbys=2)  # now n3 alone has every change
+    cluster.run()
+    assert predicted_move(cluster) == (3, [])
+
+
+def test_forecast_says_that_commits_would_wait_after_a_failover() -> None:
+    target, (delay,) = predicted_move(running(required_standbys=1, asynchronous_nodes=("n3",)))
+    assert (target, delay.startswith("commits then wait")) == (2, True)
 
 
 def test_group_leaves_an_owner_that_has_lost_its_data() -> None:

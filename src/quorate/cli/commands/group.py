@@ -167,7 +167,8 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 @click.option(
     "--return-on-error",
     is_flag=True,
-    help="Move the group back to its former node if it does not come online on the new node.",
+    help="Move the group back to its former node if it does not come online on the new node. A group with a "
+    "replicated database always goes back.",
 )
 @click.option(
     "--queue",

@@ -21,7 +21,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import RESOURCE_PROPERTIES
+from quorate.model.common_properties import RESOURCE_PROPERTIES, values_of
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import format_dependency, providers
 from quorate.model.resources.properties import PropertyValue
@@ -145,7 +145,7 @@ def _new_resource(
         type=one.type,
         properties={**one.properties, **given},
         secrets=tuple(one.secrets),
-        common={d.name: getattr(one, d.name) for d in RESOURCE_PROPERTIES if d.name != "managed_by"},
+        common=values_of(one, tuple(d for d in RESOURCE_PROPERTIES if d.name != "managed_by")),
         depends_on=format_dependency(tuple(tuple(part) for part in kept if part)),
         possible_owners=tuple(node_name(view, node) for node in one.possible_owners),
         starts_after=tuple(made.get(other, other) for other in order),

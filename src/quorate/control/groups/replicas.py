@@ -11,11 +11,13 @@ from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.replicas import describe_replicas, primary_runs
+from quorate.core.explain.commits import counting_replicas, missing_after
+from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.placement.replicas import primary_runs
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.replication import ReplicaRequest, ReplicaRole
 from quorate.schema.groups import ReplicaChoice
 
@@ -59,11 +61,22 @@ def _request(
             raise Refused([error("replica_not_there", where="node", group=group.name, node=node.name)])
         case _:
             pass
+    counting = counting_replicas(view, spec)
+    if node.node in counting and missing_after(view, spec, node.node):
+        if rebuilds:
+            resource, left = view.resource_name(spec), len(counting) - 1
+            stops = error(
+                "rebuild_stops_commits", where="node", group=group.name, node=node.name, resource=resource, left=left
+            )
+            raise Refused([stops])
+        problems.append(warning("commits_will_wait", where="node", group=group.name))
     intent = view.intent(group.id)
     stored = ReplicaRequest(id=change_context.audit_id, number=assignment.number, rebuilds=rebuilds)
     wanted = replace(intent, replica_requests={**intent.replica_requests, node.node: stored})
     verb = "rebuild-replica" if rebuilds else "restart-replica"
-    return change_group_intent(view, group, wanted, change_context, verb, operation=stored.id, detail=f"on {node.name}")
+    detail = f"on {node.name}"
+    change = change_group_intent(view, group, wanted, change_context, verb, operation=stored.id, detail=detail)
+    return replace(change, answer=replace(change.answer, warnings=tuple(problems)))
 
 
 def _role(view: ClusterView, group: str, node: int) -> ReplicaRole | None:
@@ -86,6 +99,6 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
         role = _role(view, done.id, node)
         if role == "stalled" or (role == "incomplete" and fact.problem):
             return "failed"
-        return "done" if role in {"complete", "primary"} and fact.is_exact else "pending"
+        return "done" if role in {"complete", "asynchronous", "primary"} and fact.is_exact else "pending"
 
     return check

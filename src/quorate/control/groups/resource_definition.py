@@ -24,6 +24,7 @@ from quorate.control.groups.dependencies import (
     read_start_order,
     resource_cycle_problems,
 )
+from quorate.control.groups.durability import combination_problems, durability_problems
 from quorate.control.groups.requirements import clear_secret_problems, instance_problems
 from quorate.control.groups.second_copy import Copies, second_copy_problems
 from quorate.control.groups.secret_properties import secret_problems
@@ -33,7 +34,14 @@ from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import RESOURCE, RESOURCE_PROPERTIES, find_common, read_common, record_problems
+from quorate.model.common_properties import (
+    RESOURCE,
+    RESOURCE_PROPERTIES,
+    fields_of,
+    find_common,
+    read_common,
+    record_problems,
+)
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
 from quorate.model.resources.dependency import Expression
@@ -56,7 +64,7 @@ from quorate.schema.resources import NewResource, ResourceChange
 
 _COMMON_NAMES: Final = tuple(d.name for d in RESOURCE_PROPERTIES)
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
-    d.name: d.default for d in RESOURCE_PROPERTIES if d.name in {"standbys", "acceptable_loss"}
+    d.name: d.default for d in RESOURCE_PROPERTIES if d.name.endswith(("standbys", "acceptable_loss", "_nodes"))
 }
 
 
@@ -158,11 +166,12 @@ def create_resource(
         starts_after=after,
     )
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
-    spec = with_type_requirements(replace(plain, **{**defaults, **values}), manifest)
+    spec = with_type_requirements(replace(plain, **{**defaults, **fields_of(RESOURCE, values)}), manifest)
     spec = with_secrets(spec, _set(secret_values(manifest, request.properties)), change_context)
     if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
+    problems += durability_problems(view, manifest, None, spec)
     if has_errors(problems):
         raise Refused(problems)
     change = Change(
@@ -235,10 +244,11 @@ def change_resource(
         problems += _owner_removed_problems(view, spec, owners)
     if has_errors(problems):
         raise Refused(problems)
+    fields = fields_of(RESOURCE, values)
     if manifest is not None:
-        values["required_proof"], values["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
+        fields["required_proof"], fields["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
     changed = replace(
-        spec, properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **values
+        spec, properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **fields
     )
     changed = with_secrets(changed, secrets, change_context)
     if changed == spec:
@@ -248,6 +258,7 @@ def change_resource(
         if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
         problems += _shared_value_problems(view, manifest, changed, spec.properties)
+        problems += durability_problems(view, manifest, spec, changed)
         if has_errors(problems):
             raise Refused(problems)
     if manifest is not None and resource_fact(view, spec).state == "online":
@@ -424,7 +435,7 @@ def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> lis
         problems += clear_secret_problems(manifest, spec, spec.name)
         actions = ("already_running_action", "embedded_failure_action")
         problems += _action_problems(manifest, {name: getattr(spec, name) for name in actions})
-        problems += _loss_problems(manifest, spec.acceptable_loss)
+        problems += _loss_problems(manifest, spec.acceptable_loss) + combination_problems(manifest, spec)
     return problems
 
 

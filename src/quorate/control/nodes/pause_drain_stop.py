@@ -11,6 +11,7 @@ from typing import Final
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.names import name_keys, name_problems, name_taken
+from quorate.control.groups.durability import with_renamed_node
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.etcd_versions import installed_etcd_problems
@@ -116,7 +117,7 @@ RECORDING_PROBLEMS: Final = {
 def rename_node(view: ClusterView, name: str, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
     """Give a node another name.
 
-    Only people use the names of nodes. Nodes know each other by number and address.
+    Nodes know each other by number and address. Properties of resources that name the node get the new name.
     """
     problems: list[Problem] = []
     node = find_node(view, name, problems)
@@ -130,6 +131,9 @@ def rename_node(view: ClusterView, name: str, request: NewName, change_context: 
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
     key = f"{keys.SPEC_NODE}{node.node}"
     guards, writes = name_keys("node", str(node.node), node.name, request.name)
+    for spec in with_renamed_node(view, node.name, request.name):
+        guards = (*guards, guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]))
+        writes = (*writes, put(keys.SPEC_RESOURCE + spec.id, spec))
     change = Change(
         (guard(key, view.nodes[node.node]), *guards),
         (put(key, replace(node, name=request.name)), *writes),

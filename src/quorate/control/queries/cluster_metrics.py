@@ -16,6 +16,7 @@ from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import SILENT_S
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.replicas import describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
 from quorate.core.quorum.outlook import quorum_status
@@ -46,6 +47,8 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
     )
     yield from _backup_metrics(view)
     yield _availability(view, context.wall_time_s(), has_lease=has_lease)
+    if has_lease:
+        yield from _replica_metrics(view)
     if has_lease or view.suspended_nodes:
         yield from _states(context, None if has_lease else view.suspended_nodes)
 
@@ -102,6 +105,31 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
             is_suspended = assignment is not None and assignment.owner in view.lapsed_nodes
             found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
     return found
+
+
+def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
+    def family(name: str, words: str, *labels: str) -> GaugeMetricFamily:
+        return GaugeMetricFamily(name, words, labels=("group", *labels))
+
+    states = family("quorate_cluster_replica_state", "1 for the state of the replica of a database.", "node", "state")
+    sizes = family(
+        "quorate_cluster_replica_lag_bytes", "The size of the changes that a replica has not applied.", "node"
+    )
+    ages = family("quorate_cluster_replica_lag_seconds", "The age of the oldest change that is not applied.", "node")
+    pending = family("quorate_cluster_replica_restart_pending", "1 if changed settings need a restart.", "node")
+    waits = family("quorate_cluster_commits_wait", "1 if commits wait, because too few replicas follow the primary.")
+    for group, known in view.groups.items():
+        if (found := describe_replicas(view, group)) is None:
+            continue
+        waits.add_metric((known.record.name,), found.commits_wait)
+        for one in found.replicas:
+            place = (known.record.name, one.node)
+            states.add_metric((*place, one.role), 1)
+            pending.add_metric(place, bool(one.pending))
+            if one.lag is not None:
+                sizes.add_metric(place, one.lag.size_bytes)
+                ages.add_metric(place, one.lag.age_s)
+    yield from (states, sizes, ages, pending, waits)
 
 
 def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metric]:

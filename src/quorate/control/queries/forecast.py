@@ -117,6 +117,7 @@ async def _loss(context: Context, lost: frozenset[int], of: str) -> Preview:
         keeps_majority=found.keeps_majority,
         further_losses=found.further,
         needs_proof=tuple(present.groups[group].record.name for group in found.missing_proof),
+        commits_wait=tuple(present.groups[group].record.name for group in found.commits_wait),
     )
 
 
@@ -161,6 +162,7 @@ def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: Loss) 
         moves=_preview_with_names(view, view, moved, seen, name, reason_data=False).steps,
         unserved=tuple(one for one in shown.unserved if not one.before),
         needs_proof=tuple(view.groups[group].record.name for group in loss.missing_proof),
+        commits_wait=tuple(view.groups[group].record.name for group in loss.commits_wait),
     )
 
 
@@ -201,7 +203,8 @@ def _preview_with_names(
             reason_data=data(step.reasons),
             resources=tuple(resource(one) for one in step.resources),
             anyway=step.anyway,
-            away_ms=away_ms.get(number, 0),
+            away_ms=0 if step.delays else away_ms.get(number, 0),
+            delays=tuple(in_words(changed_view, reason) for reason in step.delays),
         )
         for number, step in enumerate(found.steps)
     )

@@ -256,7 +256,9 @@ def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
         ReplicaView(node=one.node, role=one.role, lag=one.lag, detail=one.detail, pending=one.pending)
         for one in found.replicas
     )
-    return ReplicationView(resource=found.resource, acknowledged=found.acknowledged, replicas=replicas)
+    return ReplicationView(
+        resource=found.resource, acknowledged=found.acknowledged, replicas=replicas, commits_wait=found.commits_wait
+    )
 
 
 def list_nodes(context: ReadContext) -> NodeList:

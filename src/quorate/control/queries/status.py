@@ -34,6 +34,7 @@ from quorate.core.backup_schedule import backup_status_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_address
 from quorate.core.explain.arrival import departure_words
+from quorate.core.explain.commits import waiting_commits
 from quorate.core.explain.remedies import (
     is_admission_refused,
     runs_without_admission,
@@ -45,7 +46,13 @@ from quorate.core.explain.remedies import (
     steps_to_restore_majority,
     steps_to_survive_voter_loss,
 )
-from quorate.core.explain.replicas import copying_nodes, failing_replicas, pending_changes, stalled_replicas
+from quorate.core.explain.replicas import (
+    copying_nodes,
+    failing_replicas,
+    lagging_replicas,
+    pending_changes,
+    stalled_replicas,
+)
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.member_timings import can_spare, outdated_members
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
@@ -187,12 +194,17 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
 
 
 def _replica_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning for each replica that is stalled or has a lasting problem, and for changes that wait."""
+    """Return a problem for commits that wait, for each replica that does not work well, and for pending changes."""
     found = list[Problem]()
     for resource in sorted(view.replicas.keys() & view.resources.keys()):
         spec = view.resources[resource].record
         name, group = view.resource_name(spec), view.groups[spec.group].record.name
         where, stalled = f"resource.{name}", dict(stalled_replicas(view, spec))
+        if (waiting := waiting_commits(view, spec)) is not None:
+            steps = "; ".join(waiting.steps)
+            found.append(error("commits_wait", where=where, group=group, why=waiting.why, steps=steps))
+        for node, lag in lagging_replicas(view, spec):
+            found.append(warning("replica_lags", where=where, resource=name, group=group, node=node, lag=lag.text))
         for number, why in failing_replicas(view, spec):
             node = node_name(view, number)
             if number in stalled:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
+from quorate.core.explain.commits import waiting_commits
 from quorate.core.explain.health_check import check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
@@ -286,6 +287,9 @@ def _explain_replicas(
 ) -> None:
     """Explain the problem of the owner's replica, or the problems of all other replicas."""
     for spec in view.resources_of.get(group.id, {}).values():
+        if of_owner and (waiting := waiting_commits(view, spec)) is not None:
+            sentences.append(f"its commits wait: {waiting.why}")
+            remedies += waiting.steps
         for node, problem in failing_replicas(view, spec):
             if of_owner == (assignment is not None and node == assignment.owner):
                 name = node_name(view, node)

@@ -8,8 +8,9 @@ from __future__ import annotations
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_answers import ReplicaAnswers, nodes_that_lost_data, present_facts, replica_answers
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
+from quorate.core.placement.replicas import policy_of
 from quorate.core.reasons import node_name, node_title
-from quorate.core.replication.choice import missing_answers
+from quorate.core.replication.choice import missing_answers, without_never_primary
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
@@ -18,6 +19,8 @@ def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> lis
     """Return the steps for a new replicated resource that cannot begin, for the reason `why`."""
     if why.code == "data_exist":
         return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
+    if why.code == "never_primary":
+        return ["wait until another node can take the group"]
     owners = f"quorate resource set {full_name(group.name, why.subject)!r} --possible-owner"
     afterwards = f"when the group is online, let the other nodes copy its data over their own: {owners} any"
     if why.code == "data_unknown":
@@ -41,8 +44,11 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
             steps.append(f"if the data still exist on {name}, mount their disk or put their folder back")
         elif node in up:
             steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
-    if found.positions:
+    if without_never_primary(found.record, found.positions, policy_of(view, found.spec)):
         return steps + _steps_to_accept_loss(view, group, found)
+    if found.positions:
+        allow = f"quorate resource set {view.resource_name(found.spec)!r} never_primary_nodes="
+        return [*steps, f"or, to go on with an older copy, first let all replicas become primary: {allow}"]
     reports = view.replicas.get(found.spec.id, {})
     copies = [node for node in sorted(reports.keys() & view.nodes.keys()) if reports[node].record.complete]
     if others := [node for node in copies if node not in up and node not in awaited]:

@@ -7,12 +7,14 @@ records say which of them must have a change before it is acknowledged.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.commits import counting_replicas, missing_after, waiting_commits
 from quorate.core.failover.replica_answers import present_facts, replica_answers, replicated_resource
-from quorate.core.placement.replicas import has_replica, replica_obstacle
+from quorate.core.placement.replicas import has_replica, policy_of, primary_runs, replica_obstacle, report_of_primary
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import AGENT_TYPES, NO_DETAILS, Lag, ReplicaRole, ReplicationRecord, Setting
 from quorate.model.resources.workload import Assignment, ResourceSpec
+from quorate.model.shown_text import listed
 
 
 class DescribedReplica(LocalValue, kw_only=True):
@@ -34,6 +36,7 @@ class DescribedReplicas(LocalValue, kw_only=True):
     resource: str
     acknowledged: str
     """Says which nodes have a change before it is acknowledged."""
+    commits_wait: bool
     replicas: tuple[DescribedReplica, ...]
     """One entry for each node that can have a replica."""
 
@@ -63,6 +66,7 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
     return DescribedReplicas(
         resource=spec.name,
         acknowledged=_acknowledged(view, spec, now, record.record.durability[-1].setting),
+        commits_wait=waiting_commits(view, spec) is not None,
         replicas=tuple(map(describe, nodes)),
     )
 
@@ -95,13 +99,11 @@ def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[st
     }
 
 
-def primary_runs(view: ClusterView, spec: ResourceSpec) -> bool:
-    """Return True if a replicated resource is online, and its group is not moving."""
-    known = view.assignments.get(spec.group)
-    if known is None or known.record.phase != "run" or not view.owner_is_up(known.record):
-        return False
-    fact = view.fact(known.record)
-    return fact is not None and spec.id in fact.resources and fact.resources[spec.id].state == "online"
+def lagging_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[str, Lag], ...]:
+    """Return each node whose replica is far behind the primary although it makes progress, with its lag."""
+    found = describe_replicas(view, spec.group)
+    moving = (one for one in (found.replicas if found else ()) if one.role not in {"stalled", "node_down"})
+    return tuple((one.node, one.lag) for one in moving if one.lag is not None and one.lag.is_large)
 
 
 def copying_nodes(view: ClusterView, group: str) -> list[int]:
@@ -126,6 +128,11 @@ def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: Replic
     if now.phase == "choose":
         found = replica_answers(view, now)
         return "answered" if found is not None and node in found.positions else "silent"
+    if not policy_of(view, spec).eligible({node}):
+        primary = report_of_primary(view, spec)
+        return "asynchronous" if primary is not None and node in primary.followers else "catching_up"
+    if missing_after(view, spec) and node not in counting_replicas(view, spec):
+        return "catching_up"  # it stays a member while commits wait for it
     # While an older record counts, an acknowledged change can be only on the nodes that this record names.
     return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 
@@ -136,12 +143,14 @@ def _acknowledged(view: ClusterView, spec: ResourceSpec, now: Assignment, settin
     if spec.type.startswith(AGENT_TYPES):
         return "an OCF agent replicates the changes, so they are only as safe as this agent makes them"
     owner = node_title(view, now.owner)
+    if waiting_commits(view, spec) is not None or len(setting.members) < setting.copies:
+        return "no change is acknowledged until enough replicas follow the primary"
     if not setting.copies:
         return f"the primary works alone: only {owner} has every change"
     if not spec.keeps_acknowledged_changes:
         return f"{owner} acknowledges changes before the other nodes have them"
     names = [node_name(view, node) for node in setting.members]
-    others = names[0] if len(names) == 1 else f"{setting.copies} of {', '.join(names)}"
+    others = listed(names) if len(names) == setting.copies else f"{setting.copies} of {', '.join(names)}"
     promise = f"each change is on {owner} and on {others} before it is acknowledged"
     problem = dict(failing_replicas(view, spec)).get(now.owner)
     return f"{promise}, but the primary has a problem: {problem}" if problem else promise

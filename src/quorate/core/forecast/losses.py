@@ -14,6 +14,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import ForecastStep, Prediction, StepKind, UsualCourse, predict
 from quorate.core.quorum.outlook import further_losses_after, keeps_quorum_without, renews_without_database
 from quorate.model import keys
@@ -35,6 +36,8 @@ class Loss(LocalValue):
     """Ids of the groups that would wait until somebody proves that a lost node is off."""
     moved: tuple[ForecastStep, ...]
     """One step for each group that would move, go on hold, offline or online: its first and its final state."""
+    commits_wait: tuple[str, ...]
+    """Ids of the groups that would keep their primary, but lose a replica without which their commits wait."""
 
 
 def loss_of(
@@ -60,6 +63,7 @@ def loss_of(
     leases_end = not keeps and not (
         view.authority.up().keys().isdisjoint(lost_voters) and renews_without_database(view, view.authority.up())
     )
+    commits_wait = groups_losing_required_replicas(view, changed_copy)
     found = predict(view, changed_copy, decision_time, leads=leads, leases_end=leases_end, usual=usual)
     return Loss(
         lost_voters,
@@ -68,6 +72,7 @@ def loss_of(
         further_losses_after(view, frozenset(lost_voters)),
         waiting,
         tuple(_moved(view, changed_copy, found)),
+        commits_wait,
     )
 
 
@@ -94,7 +99,7 @@ def _moved(before: ClusterView, after: ClusterView, found: Prediction) -> Iterat
         else:
             continue
         cause, reasons = (decided.cause, decided.reasons) if decided is not None else ("", ())
-        yield ForecastStep(group, what, source, target, cause, reasons)
+        yield ForecastStep(group, what, source, target, cause, reasons, delays=decided.delays if decided else ())
 
 
 def writes_of_loss(view: ClusterView, lost: set[int]) -> list[tuple[str, bytes]]:

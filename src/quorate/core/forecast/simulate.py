@@ -10,7 +10,7 @@ that would also come without the change have `anyway` set.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
@@ -19,9 +19,8 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
-from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.forecast.replicas import delays, predicted_answers
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
-from quorate.core.placement.replicas import has_replica
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.model import keys
@@ -57,6 +56,8 @@ class ForecastStep(LocalValue):
     """Ids of the resources that would stop or start, in this order."""
     anyway: bool = False
     """True if the step would also come without the predicted change."""
+    delays: tuple[Reason, ...] = ()
+    """What the clients of a database would wait for, beyond the stop and the start."""
 
 
 class Unserved(LocalValue):
@@ -177,6 +178,7 @@ class _Run:
                 continue
             for decision in batch.decisions:
                 self._add_decision_step(decision)
+                self._add_delays(decision)
             self._write(change for decision in batch.decisions for change in self._written(decision))
             self._carry_out_assignments({decision.assignment.group for decision in batch.decisions})
             due = set(batch.postponed) | view.touched | {group for group, waits in self.waits.items() if waits}
@@ -261,7 +263,7 @@ class _Run:
         if decision.new_primary is not None:
             yield keys.REPLICATION + decision.new_primary.resource, decision.new_primary.record
         if made.phase == "choose":
-            yield from _replica_answers(self.view, made)
+            yield from predicted_answers(self.view, made)
 
     def _add_decision_step(self, decision: Decision) -> None:
         made = decision.assignment
@@ -283,6 +285,13 @@ class _Run:
             return  # the first assignment of this move was reported already
         else:
             self._add_step(made, "stay" if former.owner == made.owner else "move", former.owner, made.owner)
+
+    def _add_delays(self, decision: Decision) -> None:
+        """Add the delays of a choice of a primary to the step that has led to it."""
+        if decision.new_primary is not None:
+            group = decision.assignment.group
+            last = max(at for at, step in enumerate(self.steps) if step.group == group and not step.resources)
+            self.steps[last] = replace(self.steps[last], delays=tuple(delays(self.view, decision.new_primary)))
 
     def _has_stopped_for(self, choice: Assignment) -> bool:
         """Return True if the choice of a primary is the second half of a move, whose first step was reported."""
@@ -318,26 +327,3 @@ class _Run:
         made = [Change(key, encode(value), revision) for key, value in records]
         if made:
             self.view.apply(Position(self.view.position.generation, revision), made)
-
-
-def _replica_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the key and the report of each replica that answers under `now`, an assignment of the phase *choose*.
-
-    Every complete replica on a node that is up answers at once. The replicas on which the primary relies have all
-    changes (decision 0202).
-    """
-    spec = replicated_resource(view, now.group)
-    known = view.replication.get(spec.id) if spec is not None else None
-    if spec is None or known is None:
-        return
-    record = known.record
-    intact = {
-        node: fact
-        for node, fact in present_facts(view, spec.id).items()
-        if fact.is_intact(record.data) and has_replica(view, spec, node)
-    }
-    newest = max((fact.highest for node, fact in intact.items() if record.relies_on(node)), default=())
-    for node, fact in sorted(intact.items()):
-        position = newest if record.relies_on(node) else fact.highest
-        answer = replace(fact, number=now.number, position=position, highest=position, is_exact=True)
-        yield keys.fact_replica(node, spec.id), answer

@@ -69,6 +69,12 @@ RESOURCE_PROPERTIES: Final = (
         0, MAX_STANDBYS, named={MAX_STANDBYS: "all"}),
     settable("acceptable_loss", "",
         "if replicas are missing: wait, so that no change is lost (none), or go on with the newest replica (any)"),
+    settable("synchronous_standbys", "",
+        "replicas that must have a commit before it is acknowledged, as long as so many follow", 1, MAX_STANDBYS),
+    settable("required_standbys", "",
+        "strict mode: commits wait while fewer replicas follow; 0: the primary goes on alone", 0, MAX_STANDBYS),
+    settable("asynchronous_nodes", "", "nodes for whose replicas no commit waits"),
+    settable("never_primary_nodes", "", "nodes whose replicas never become the primary; no commit waits for them"),
 )
 # fmt: on
 

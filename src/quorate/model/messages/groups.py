@@ -133,6 +133,12 @@ PROBLEMS: Final[Messages] = {
         cause="The node is down, or its replica is still getting a copy. It then starts with the present settings.",
         remedy="wait until the replica is complete: quorate replica list {group!q}",
     ),
+    "rebuild_stops_commits": Message(
+        "commits in group {group} would wait until {node!n} has its new copy",
+        cause="Without this replica, fewer replicas follow than the property `required_standbys` demands.",
+        remedy="wait until another replica is complete, or allow fewer copies meanwhile: "
+        "quorate resource set {resource!q} required_standbys={left}",
+    ),
     "replica_not_back": Message(
         "the replica on {node!n} does not follow the primary again; it is {state}",
         cause="The replica has a problem, its node was lost, or the primary has changed meanwhile.",

@@ -52,6 +52,11 @@ PROBLEMS: Final[Messages] = {
         cause="A drill must not cause an outage that lasts.",
         remedy="see why with quorate what-if node-loss {node!q}",
     ),
+    "drill_stops_commits": Message(
+        "without {node!n}, commits would wait in these groups: {groups}",
+        cause="Too few replicas would be left for the property `required_standbys`. A drill must not cause an outage.",
+        remedy="see why with quorate what-if node-loss {node!q}",
+    ),
     "drill_loses_majority": Message(
         "without {node!n}, the cluster would have no majority of its voters",
         cause="A drill must not stop the cluster.",

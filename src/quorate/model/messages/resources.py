@@ -281,6 +281,54 @@ PROBLEMS: Final[Messages] = {
         "this type cannot promise that.",
         remedy="if that is acceptable, set acceptable_loss to any",
     ),
+    "commits_cannot_wait": Message(
+        "{type} acknowledges changes before a replica has them, so it cannot keep `{property}`",
+        cause="This property chooses the replicas for which a commit waits. This type never waits for a replica.",
+        remedy="leave the property out",
+    ),
+    "more_required_than_synchronous": Message(
+        "required_standbys is {required}, but a commit waits for only {wanted} (synchronous_standbys)",
+        cause="`synchronous_standbys` is the usual number of replicas that have each commit. `required_standbys` is "
+        "the lowest number.",
+        remedy="also set synchronous_standbys={required}",
+    ),
+    "durability_needs_level": Message(
+        "`{property}` cannot be used before the upgrade of the cluster is finished",
+        cause="A node with an older release would ignore the property.",
+        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
+    ),
+    "too_few_standbys": Message(
+        "standbys is {standbys}, but each commit should wait for {needed}",
+        cause="`standbys` limits the number of replicas. `synchronous_standbys` or `required_standbys` needs more.",
+        remedy="set standbys={needed} or more, or lower synchronous_standbys and required_standbys",
+    ),
+    "commits_would_always_wait": Message(
+        "commits would wait for ever: required_standbys is {required}, but only {can} can be synchronous",
+        cause="The primary and the nodes in `asynchronous_nodes` and `never_primary_nodes` do not count.",
+        remedy="lower required_standbys, add possible owners, or name fewer nodes in asynchronous_nodes and "
+        "never_primary_nodes",
+    ),
+    "fewer_synchronous": Message(
+        "synchronous_standbys is {wanted}, but only {can} can be synchronous",
+        cause="The value was stored. The primary and the nodes in `asynchronous_nodes` and `never_primary_nodes` do "
+        "not count.",
+        remedy="add possible owners, or name fewer nodes in asynchronous_nodes and never_primary_nodes",
+    ),
+    "commits_will_wait": Message(
+        "commits in group {group} will wait until enough replicas follow the primary",
+        cause="The property `required_standbys` forbids commits with fewer copies. Clients can still read.",
+        remedy="see the replicas: quorate replica list {group!q}",
+    ),
+    "no_node_for_primary": Message(
+        "never_primary_nodes names every possible owner, so the database could run nowhere",
+        cause="At least one node must be able to have the primary.",
+        remedy="name fewer nodes",
+    ),
+    "never_primary_is_primary": Message(
+        "{node!n} has the primary now, so it cannot be in never_primary_nodes",
+        cause="The change would interrupt the clients of the database.",
+        remedy="move the primary first: quorate group move {group!q} --wait",
+    ),
     "type_without_replicas": Message(
         "{type} has no replicas, so `{property}` has no effect",
         cause="The value was stored. But only types with a replica on several nodes use it, for example PostgreSQL.",

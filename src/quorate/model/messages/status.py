@@ -155,6 +155,16 @@ PROBLEMS: Final[Messages] = {
         "replica, or must wait for it.",
         remedy="correct the cause, or give it a new copy: quorate replica rebuild {group!q} --node {node}",
     ),
+    "replica_lags": Message(
+        "the replica of resource {resource} on {node!n} is far behind the primary ({lag})",
+        cause="Its readers see old data. The group cannot move there, and a failover may have to wait for it.",
+        remedy="check the disk, the network and the long queries of {node!n}; watch it: quorate replica list {group!q}",
+    ),
+    "commits_wait": Message(
+        "commits in group {group} wait: {why}",
+        cause="The property `required_standbys` forbids commits with fewer copies. Clients can still read.",
+        remedy="{steps:start the nodes of the replicas, or lower required_standbys}",
+    ),
     "restart_pending": Message(
         "resource {resource} needs a restart on {nodes}, to use {changes}",
         cause="A running database can load most settings, but not these. It goes on as before, also in a failover.",

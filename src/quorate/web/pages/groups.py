@@ -11,6 +11,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
 from quorate.output.cluster_summary import ClusterSummary, as_shown, endangered, is_served, next_owners
+from quorate.output.replicas import lag_text, notes_of
 from quorate.output.signs import Sign, sign_of_group, sign_of_resource
 from quorate.output.times import DAY_S
 from quorate.schema.dependencies import DependencyView, GroupDependencies
@@ -187,6 +188,8 @@ class GroupPage(LocalValue):
     lanes: tuple[int, ...]
     lines: tuple[tuple[int, int], ...]
     replication: ReplicationView | None
+    replica_notes: tuple[tuple[str, str], ...]
+    """The lag and the notes of each replica, in words."""
     places: tuple[PlaceRow, ...]
     settings: tuple[tuple[str, str], ...]
     history: tuple[ChangeLine, ...]
@@ -225,6 +228,9 @@ def group_page(
         lanes=lanes,
         lines=lines,
         replication=group.replication,
+        replica_notes=tuple((lag_text(one), notes_of(one)) for one in group.replication.replicas)
+        if group.replication
+        else (),
         places=tuple(
             PlaceRow(
                 one.node,

@@ -12,6 +12,7 @@ from typing import Final
 from urllib.parse import quote, urlencode
 
 from quorate.model.base import LocalValue
+from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
 from quorate.model.resources.names import full_name
 from quorate.model.shown_text import capitalized
 from quorate.output.actions import ACTIONS, Kind
@@ -94,6 +95,11 @@ def _button(words: Sequence[str]) -> Button | None:
             return see(_KINDS[noun], name)
         case ["what-if", "node-loss", name]:
             return see("nodes", name)
+        case ["replica", "list", name]:
+            return see("groups", name)
+        case ["resource", "set", name, pair] if find_common(RESOURCE_PROPERTIES, pair.partition("=")[0]):
+            setting, _, value = pair.partition("=")
+            return _setting("resource", name, setting, value.split())
         case ["logs", name, *_]:
             return Button(f"See the log of {name}", f"{page_of('resources', name)}/log")
         case ["resource", "create", _, "--group", group, *_]:

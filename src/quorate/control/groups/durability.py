@@ -1,0 +1,96 @@
+"""Check the properties that choose the durability of a replicated resource, and follow a node that is renamed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from quorate.control.execution.group_state import assignment_of
+from quorate.control.execution.names import unknown_name
+from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.commits import missing_after
+from quorate.core.membership.versions import functional_level
+from quorate.core.placement.replicas import policy_of, possible_nodes, primary_runs, replica_nodes
+from quorate.core.reasons import node_name
+from quorate.model.base import replace
+from quorate.model.problems import Problem, error, warning
+from quorate.model.resources.resource_type import Manifest
+from quorate.model.resources.workload import ResourceSpec
+from quorate.model.shown_text import counted
+
+NODE_LISTS: Final = ("asynchronous_nodes", "never_primary_nodes")
+_OF_COMMITS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
+"""The properties that say for which replicas a commit waits, with their defaults."""
+_DEFAULTS: Final = {**_OF_COMMITS, "never_primary_nodes": ()}
+_DECIDING: Final = (*_DEFAULTS, "standbys", "possible_owners")
+DURABILITY_LEVEL: Final = 3
+"""Below this functional level, a node may ignore these properties."""
+
+
+def combination_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+    """Return what no cluster could fulfil, whichever nodes it has."""
+    if not manifest.is_replicated:
+        return []
+    if not manifest.keeps_acknowledged_changes:
+        return [
+            error("commits_cannot_wait", where=f"common.{name}", type=manifest.name, property=name)
+            for name, default in _OF_COMMITS.items()
+            if getattr(spec, name) != default
+        ]
+    wanted, required, problems = spec.synchronous_standbys, spec.required_standbys, list[Problem]()
+    if required > wanted:
+        problems.append(
+            error("more_required_than_synchronous", where="common.required_standbys", required=required, wanted=wanted)
+        )
+    if spec.standbys < (needed := wanted if wanted > 1 else required):
+        problems.append(error("too_few_standbys", where="common.standbys", standbys=spec.standbys, needed=needed))
+    return problems
+
+
+def durability_problems(
+    view: ClusterView, manifest: Manifest, before: ResourceSpec | None, spec: ResourceSpec
+) -> list[Problem]:
+    """Return what stands against the durability of a new or changed resource in this cluster."""
+    if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DECIDING):
+        return []
+    problems = combination_problems(manifest, spec)
+    if not manifest.is_replicated:
+        return problems
+    if functional_level(view) < DURABILITY_LEVEL:
+        chosen = (name for name, default in _DEFAULTS.items() if getattr(spec, name) != default)
+        problems += [error("durability_needs_level", where=f"common.{name}", property=name) for name in chosen]
+    names = [known.record.name for known in view.nodes.values()]
+    for field in NODE_LISTS:
+        accepted = {name.casefold() for name in (*names, *getattr(before, field, ()))}  # also of evicted nodes
+        unknown = (name for name in getattr(spec, field) if name.casefold() not in accepted)
+        problems += [unknown_name("node", name, names, f"common.{field}") for name in unknown]
+    return problems or list(_node_problems(view, before, spec))
+
+
+def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
+    policy, assignment = policy_of(view, spec), assignment_of(view, spec.group)
+    where, group = "common.never_primary_nodes", view.groups[spec.group].record.name
+    newly_barred = policy.never_primary - policy_of(view, before).never_primary if before is not None else ()
+    if policy.never_primary and policy.never_primary >= set(possible_nodes(view, spec)):
+        yield error("no_node_for_primary", where=where)
+    elif assignment is not None and assignment.owner in newly_barred and primary_runs(view, spec):
+        yield error("never_primary_is_primary", where=where, node=node_name(view, assignment.owner), group=group)
+    available = max(len(policy.eligible(replica_nodes(view, spec))) - 1, 0)
+    can = counted(available, "replica")
+    if available < policy.required:
+        yield error("commits_would_always_wait", where="common.required_standbys", required=policy.required, can=can)
+    elif available < policy.synchronous > 1:
+        yield warning("fewer_synchronous", where="common.synchronous_standbys", wanted=policy.synchronous, can=can)
+    elif missing_after(view, spec):
+        yield warning("commits_will_wait", where="common.required_standbys", group=group)
+
+
+def with_renamed_node(view: ClusterView, former: str, name: str) -> Iterator[ResourceSpec]:
+    """Yield the new specification of each resource that names a node which is renamed."""
+    for known in view.resources.values():
+        lists = {
+            field: tuple(name if one.casefold() == former.casefold() else one for one in getattr(known.record, field))
+            for field in NODE_LISTS
+        }
+        if (changed := replace(known.record, **lists)) != known.record:
+            yield changed

@@ -1,0 +1,53 @@
+"""Find out if the commits of a primary wait, because fewer replicas follow than `required_standbys` demands."""
+
+from __future__ import annotations
+
+import shlex
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.placement.replicas import policy_of, primary_runs, replica_nodes, report_of_primary
+from quorate.core.reasons import node_name, node_title
+from quorate.model.base import LocalValue
+from quorate.model.resources.workload import ResourceSpec
+from quorate.model.shown_text import counted, listed
+
+
+class WaitingCommits(LocalValue, kw_only=True):
+    """Why the commits of a primary wait, and what would help."""
+
+    why: str
+    steps: tuple[str, ...]
+
+
+def counting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+    """Return the nodes whose replicas follow the primary, and can count as copies of its commits."""
+    primary = report_of_primary(view, spec)
+    followers = set(primary.followers if primary is not None else ()) & view.authority.up().keys()
+    return policy_of(view, spec).eligible(followers)
+
+
+def missing_after(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:
+    """Return how many replicas a running primary lacks for its commits, if the node `without` stops following."""
+    if not spec.required_standbys or not primary_runs(view, spec):
+        return 0
+    return max(spec.required_standbys - len(counting_replicas(view, spec) - {without}), 0)
+
+
+def waiting_commits(view: ClusterView, spec: ResourceSpec) -> WaitingCommits | None:
+    """Return why the commits of a resource wait; None if they do not."""
+    if not missing_after(view, spec):
+        return None
+    counting, up = counting_replicas(view, spec), view.authority.up()
+    owner = view.assignments[spec.group].record.owner
+    absent = sorted(policy_of(view, spec).eligible(replica_nodes(view, spec)) - counting - {owner})
+    steps = [f"start {node_title(view, node)}" for node in absent if node not in up]
+    if coming := [node_name(view, node) for node in absent if node in up]:
+        group = shlex.quote(view.groups[spec.group].record.name)
+        steps.append(f"wait for {listed(coming, 'or')} to catch up: quorate replica list {group}")
+    resource = shlex.quote(view.resource_name(spec))
+    lower = f"allow commits with fewer copies: quorate resource set {resource} required_standbys={len(counting)}"
+    following = f"only {len(counting)}" if counting else "none"
+    return WaitingCommits(
+        why=f"they need {counted(spec.required_standbys, 'replica')} (required_standbys), and have {following}",
+        steps=(*steps, f"or {lower}" if steps else lower),
+    )

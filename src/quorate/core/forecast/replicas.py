@@ -1,0 +1,63 @@
+"""Predict what the replicas of a group answer when the cluster chooses a primary, and what would delay its clients."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.commits import missing_after
+from quorate.core.failover.decision import NewPrimary
+from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.placement.replicas import has_replica, is_far_behind, lag_of, report_of_primary
+from quorate.core.replication.choice import missing_answers
+from quorate.model import keys
+from quorate.model.base import Value, replace
+from quorate.model.resources.workload import Assignment, Reason
+
+
+def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
+    """Yield the key and the report of each replica that answers under `now`, an assignment of the phase *choose*.
+
+    Every complete replica on a node that is up answers. The replicas on which the primary relies have all changes
+    (decision 0202), and so have all its followers if it was stopped. A replica that is far behind is expected to have
+    less, unless no other one is left.
+    """
+    spec = replicated_resource(view, now.group)
+    known = view.replication.get(spec.id) if spec is not None else None
+    if spec is None or known is None:
+        return
+    record, primary = known.record, report_of_primary(view, spec)
+    intact = {
+        node: fact
+        for node, fact in present_facts(view, spec.id).items()
+        if fact.is_intact(record.data) and has_replica(view, spec, node)
+    }
+    followers = primary.followers if primary is not None and view.owner_is_up(now) else ()
+    current = {node for node in intact if record.relies_on(node) or node in followers}
+    newest = max((intact[node].highest for node in current), default=())
+    current = {node for node in current if not is_far_behind(view, spec, node)} or current
+    for node, fact in sorted(intact.items()):
+        position = newest if node in current else fact.highest[:1] if current else fact.highest
+        answer = replace(fact, number=now.number, position=position, highest=position, is_exact=True)
+        yield keys.fact_replica(node, spec.id), answer
+
+
+def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
+    """Return the groups whose primary still runs in `after`, but whose commits have begun to wait."""
+    specs = (after.resources[one].record for one in after.replication.keys() & after.resources.keys())
+    return tuple(sorted(spec.group for spec in specs if missing_after(after, spec) and not missing_after(before, spec)))
+
+
+def delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
+    """Yield what clients would wait for, before and after this choice is written."""
+    spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
+    facts = present_facts(view, spec.id)
+    quick = {node: () for node, fact in facts.items() if fact.counts and not is_far_behind(view, spec, node)}
+    for node in sorted({node for one in missing_answers(record, quick) for node in one.nodes} & facts.keys()):
+        lag = lag_of(view, spec, node)
+        if is_far_behind(view, spec, node):
+            state = "it is stalled" if facts[node].details.stall or lag is None else f"it is {lag.text} behind"
+            yield Reason(code="failover_waits_for_replica", node=node, subject=spec.name, detail=state)
+    setting = chosen.record.durability[-1].setting
+    if len(setting.members) < setting.copies:
+        yield Reason(code="commits_wait_afterwards", subject=spec.name)

@@ -1,0 +1,100 @@
+"""The commands `quorate replica`, with replicas that carry out each request at once."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator
+
+import pytest
+from in_memory.command_line import CommandLine
+from in_memory.database_group import DatabaseGroup
+
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.resources.replication import Lag
+
+
+class ObedientDatabase(DatabaseGroup):
+    """Does what the nodes and the coordinator would do after a request, and notes it in `done`."""
+
+    done: tuple[str, ...] = ()
+    stall = ""
+    """What a replica reports after it has carried out a request."""
+
+    async def obey(self) -> None:
+        view, group = self.world.view, self.world.group_id("db")
+        while True:
+            intent, facts = view.intent(group), view.replicas[self.spec.id]
+            waiting = [node for node, one in intent.replica_requests.items() if facts[node].record.request != one.id]
+            if waiting:
+                request = intent.replica_requests[waiting[0]]
+                self.done += (f"{'rebuild' if request.rebuilds else 'restart'} {waiting[0]}",)
+                details = replace(facts[waiting[0]].record.details, stall=self.stall)
+                await self.reports(waiting[0], request=request.id, details=details)
+            elif intent.move is not None:
+                self.done += ("move",)
+                await self.world.assign("db", 2, number=2, cause="moved")
+                await self.relies_on(2, 1, 3)
+                await self.world.put((keys.INTENT_GROUP + group, replace(intent, move=None)))
+                await self.world.report_desired_states("db")
+            else:
+                await self.world.events.wait_for_change()
+
+
+@pytest.fixture
+def database(line: CommandLine) -> Iterator[ObedientDatabase]:
+    made = ObedientDatabase(line.world)
+    line.do(made.start())
+    obeying = asyncio.run_coroutine_threadsafe(made.obey(), line.loop)
+    yield made
+    obeying.cancel()
+
+
+def test_list_shows_the_state_the_lag_and_the_notes(line: CommandLine, database: ObedientDatabase) -> None:
+    line.do(database.details(1, lags={"node2": Lag(size_bytes=3 << 20, age_s=50)}))
+    line.do(database.details(2, stall="it is paused", pending=("port",)))
+    text = line.run("replica", "list", "db")
+    assert re.search("node2 +stalled +3 MiB, 50 s +it is paused; needs a restart for port", text), text
+    line.run("group", "create", "web")
+    assert "nothing_replicated" in line.run("replica", "list", "web", status=2)
+
+
+def test_one_replica_is_restarted_or_rebuilt(line: CommandLine, database: ObedientDatabase) -> None:
+    assert "restarted on node2" in line.run("replica", "restart", "db", "--node", "node2", "--wait")
+    assert "has a new copy" in line.run("replica", "rebuild", "db", "--node", "node3", "--wait")
+    assert database.done == ("restart 2", "rebuild 3")
+
+
+def test_restart_takes_each_replica_and_then_moves_the_primary(line: CommandLine, database: ObedientDatabase) -> None:
+    line.do(database.details(3, pending=("max_connections",)))  # it can lower this only after the primary
+    assert "restarted on all nodes" in line.run("replica", "restart", "db")
+    assert database.done == ("restart 2", "restart 3", "move", "restart 3")
+
+
+def test_restart_ends_at_the_first_replica_that_does_not_return(line: CommandLine, database: ObedientDatabase) -> None:
+    database.stall = "its port is in use"
+    assert "it is stalled: its port is in use" in line.run("replica", "restart", "db", status=1)
+    assert database.done == ("restart 2",)
+
+
+def test_restart_is_refused_while_a_replica_gets_its_copy(line: CommandLine, database: ObedientDatabase) -> None:
+    line.do(database.reports(3, complete=False))
+    assert "no whole replica on node3" in line.run("replica", "restart", "db", status=2)
+    assert not database.done
+
+
+def test_preview_of_a_restart_names_its_steps_and_its_warning(line: CommandLine, database: ObedientDatabase) -> None:
+    line.run("resource", "set", "server", "required_standbys=1", "never_primary_nodes=node3")
+    assert "group db moves from node1 to node2" in line.run("replica", "restart", "db", "--preview")
+    assert "the replicas on node2 and node3 would restart" in line.printed[-1]
+    assert "commits in group db will wait" in line.printed[-1]
+    assert not line.world.view.intent(line.world.group_id("db")).replica_requests
+    assert database.spec.never_primary_nodes == ("node3",)
+
+
+def test_preview_for_one_replica_changes_nothing(line: CommandLine, database: ObedientDatabase) -> None:
+    for verb in ("restart", "rebuild"):
+        assert "nothing was changed" in line.run("replica", verb, "db", "--node", "node2", "--preview")
+    assert not line.world.view.intent(line.world.group_id("db")).replica_requests
+    assert not database.done

@@ -1,0 +1,124 @@
+"""The state and the lag of each replica, in the description of its group, in the status and in the metrics."""
+
+from __future__ import annotations
+
+from in_memory.database_group import DatabaseGroup
+from in_memory.node_in_memory import NodeInMemory
+
+from quorate.control.queries.cluster_metrics import cluster_metrics
+from quorate.control.queries.explain import now
+from quorate.control.queries.forecast import forecast, node_loss
+from quorate.control.queries.status import cluster_status
+from quorate.core.drills import objections
+from quorate.core.explain.replicas import copying_nodes, describe_replicas
+from quorate.model import keys
+from quorate.model.drills import Drill
+from quorate.model.membership import MemberRecord
+from quorate.model.resources.replication import Lag
+from quorate.output.cluster_summary import served
+from quorate.output.render import plain_lines
+from quorate.output.views import page_of
+
+FAR = Lag(size_bytes=200 << 20, age_s=7)
+
+
+def shown(world: NodeInMemory) -> list[tuple[str, Lag | None, str]]:
+    """Return the role, the lag and the detail of the replicas on node2 and node3."""
+    found = describe_replicas(world.view, world.group_id("db"))
+    assert found is not None
+    return [(one.role, one.lag, one.detail) for one in found.replicas[1:]]
+
+
+def problems(world: NodeInMemory) -> dict[str, str]:
+    return {one.code: one.what for one in cluster_status(world).problems if one.where == "resource.server"}
+
+
+async def test_large_lag_is_a_warning_unless_a_stall_or_a_lost_node_explains_it(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    await database.details(1, lags={"node2": FAR, "node3": Lag(size_bytes=5)})
+    assert problems(world) == {
+        "replica_lags": "the replica of resource server on node2 is far behind the primary (200 MiB, 7 s)"
+    }
+    await database.details(2, stall="it is paused")
+    assert shown(world) == [("stalled", FAR, "it is paused"), ("complete", Lag(size_bytes=5), "")]
+    assert problems(world).keys() == {"replica_stalled"}
+    await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
+    assert not problems(world)
+
+
+async def test_replica_has_no_lag_and_no_stall_while_no_primary_runs(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    await database.details(1, lags={"node2": FAR})
+    await database.details(2, stall="it reaches no primary")
+    await world.report_states("db", {"server": "failed"})
+    assert (shown(world)[0], problems(world)) == (("complete", None, ""), {})
+
+
+async def test_replica_with_a_problem_is_stalled_only_if_the_primary_cannot_rely_on_it(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    await database.reports(2, problem="it lacks a slot")
+    assert (shown(world)[0][0], set(problems(world))) == ("complete", {"replica_fails"})
+    await database.relies_on(1)
+    await database.reports(3, complete=False)
+    await database.details(3, progress="42 % of 1 GiB")
+    assert shown(world) == [("stalled", None, "it lacks a slot"), ("incomplete", None, "42 % of 1 GiB")]
+    assert copying_nodes(world.view, world.group_id("db")) == [3]
+
+
+async def test_metrics_have_the_state_the_lag_and_the_pending_restart_of_each_replica(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start(required_standbys=1)
+    await database.details(1, lags={"node2": FAR}, pending=("shared_buffers",))
+    await database.details(2, stall="it is paused")
+    await database.reports(1, followers=())
+    families = cluster_metrics(world, frozenset(), has_lease=True)
+    found = {(one.name, *one.labels.values()): one.value for family in families for one in family.samples}
+    assert {
+        ("quorate_cluster_replica_state", "db", "node2", "stalled"): 1,
+        ("quorate_cluster_replica_state", "db", "node3", "catching_up"): 1,
+        ("quorate_cluster_replica_lag_bytes", "db", "node2"): 200 << 20,
+        ("quorate_cluster_replica_lag_seconds", "db", "node2"): 7,
+        ("quorate_cluster_replica_restart_pending", "db", "node1"): 1,
+        ("quorate_cluster_replica_restart_pending", "db", "node2"): 0,
+        ("quorate_cluster_commits_wait", "db"): 1,
+    }.items() <= found.items()
+
+
+async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    for node in (1, 2, 3):
+        await database.reports(node, position=(1, 9), highest=(1, 9))
+    await database.details(1, lags={"node2": FAR})
+    delay = "but the failover waits until node2 has applied its log (it is 200 MiB, 7 s behind)"
+    text = "\n".join(plain_lines(page_of(await node_loss(world, "node1"))))
+    assert "group db moves from node1 to node3" in text
+    assert delay in text
+    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(await forecast(world))))
+
+
+async def test_what_if_says_that_commits_would_wait_without_the_last_required_replica(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start(required_standbys=1)
+    assert not (await node_loss(world, "node2")).commits_wait
+    await database.relies_on(1, 2)
+    words = "commits in group db wait, because too few replicas are left"
+    assert words in "\n".join(plain_lines(page_of(await node_loss(world, "node2"))))
+    found = await forecast(world)
+    assert [loss.lost for loss in found.losses if loss.commits_wait] == ["node2"]
+    assert f"without node2: {words}" in "\n".join(plain_lines(page_of(found)))
+
+
+async def test_drill_may_not_kill_a_node_without_which_commits_would_wait(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start(required_standbys=1, never_primary_nodes=["node3"])
+    await database.relies_on(1, 2)
+    for node in (1, 2):
+        await database.reports(node, position=(1, 9), highest=(1, 9))
+    for node in (1, 2, 3):
+        drill = Drill(id="01A", kind="kill", node=node, author="ann", requested_s=0, state="running")
+        codes = [problem.code for problem in objections(world.view, drill, now(world))]
+        assert ("drill_stops_commits" in codes) == (node != 3), (node, codes)
+
+
+async def test_console_does_not_say_that_all_is_served_while_commits_wait(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start(required_standbys=1)
+    assert served(cluster_status(world)).words == "All served"
+    await database.reports(1, followers=())
+    assert served(cluster_status(world)).words == "has commits that wait for replicas"
