@@ -322,6 +322,7 @@ class ReaderStage(GroupStage):
 
     def replica_stalls(self, name: str, node: str, why: str) -> Iterable[str]:
         self._happens("replica fails", node)
+        self._happens("replica stalls", node)
         self._replica_details(name, self._number(node), ReplicaDetails(stall=why))
         lags = {other: Lag(size_bytes=40 << 20, age_s=95) if other == node else Lag() for other in self._names.values()}
         primary = self.view.replication[name].record.durability[-1].primary

@@ -127,7 +127,7 @@ class Truth:
         )
         is_open = self.is_up(node) and self.asked(node) in {"", "resumed"} and not self.times("maintained", node)
         has_copy = self.has_data(node) or not any(event.what == "copied" for event in self.events)
-        has_copy = has_copy and not self.times("replica fails", node)
+        has_copy = has_copy and not self.times("replica stalls", node)
         return is_open and is_possible and has_copy and not self.has_rival(node) and not self.times("lacks unit", node)
 
     def are_best(self, nodes: list[str]) -> bool:
@@ -188,7 +188,7 @@ def _node_row(t: Truth, node: str, state: str, groups: str) -> bool:
 
 
 def _replica_is(t: Truth, node: str, role: str) -> bool:
-    is_stalled = bool(t.times("replica fails", node))
+    is_stalled = bool(t.times("replica stalls", node))
     return {
         "primary": t.runs(t.group, node) or t.has_failed(t.group, node),
         "down": not t.is_up(node),
@@ -347,8 +347,8 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"wait for the replica on node {N}": lambda t, n: t.has_data(n),
     r"{N} +(primary|complete|incomplete|stalled|silent|down)(?:$|,|  | \()": _replica_is,
     r"^  {G}  +(?=n\d+ [a-z])": lambda t, g: any(one.is_replicated for one in t.members(g)),
-    r"quorate replica rebuild {G} --node {N}": lambda t, _, n: t.times("replica fails", n),
-    r"on (?:node )?{N} (?:has not caught up|makes no progress)": lambda t, n: t.times("replica fails", n),
+    r"quorate replica rebuild {G} --node {N}": lambda t, _, n: t.times("replica stalls", n),
+    r"on (?:node )?{N} (?:has not caught up|makes no progress)": lambda t, n: t.times("replica stalls", n),
     r"needs a restart on {Ns}.*quorate replica restart {G}": lambda t, ns, _: all(
         t.times("needs a restart", n) for n in each(ns)
     ),
