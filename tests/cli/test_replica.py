@@ -67,6 +67,7 @@ def test_one_replica_is_restarted_or_rebuilt(line: CommandLine, database: Obedie
 
 
 def test_restart_takes_each_replica_and_then_moves_the_primary(line: CommandLine, database: ObedientDatabase) -> None:
+    line.run("resource", "set", "server", "asynchronous_nodes=node3")
     line.do(database.details(3, pending=("max_connections",)))  # it can lower this only after the primary
     assert "restarted on all nodes" in line.run("replica", "restart", "db")
     assert database.done == ("restart 2", "restart 3", "move", "restart 3")

@@ -72,7 +72,7 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     changed = session.change("POST", "groups", group, "move", body=move)
     # A replica can lower a limit such as max_connections only after the primary has done so.
     for one in _when_all_follow(session, group).replicas if changed.outcome == "done" else ():
-        if changed.outcome == "done" and one.pending and one.role == "complete":
+        if changed.outcome == "done" and one.pending and one.role in {"complete", "asynchronous"}:
             say_step(f"restarting the replica on {one.node} again, because it could not lower a limit before")
             changed = change_replica(session, group, one.node, "restart")
     return changed
