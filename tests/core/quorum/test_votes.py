@@ -133,6 +133,7 @@ class Store:
                 assert picture.runs
                 self._members(lambda m: replace(m, learner=False) if m.id == member else m)
             case MoveQuorumMember(id=member):
+                assert not any(m.learner for m in picture.members if m.id == member), "etcd would list it as a voter"
                 self._members(lambda m: replace(m, in_place=True) if m.id == member else m)
             case Remove(id=member, voter=voter):
                 learner = next(m.learner for m in picture.members if m.id == member)
@@ -285,7 +286,7 @@ def test_learner_of_the_quorum_resource_that_lost_its_data_is_replaced() -> None
     assert store.voters == {0, 1, 2}
 
 
-def test_learner_is_moved_with_its_storage_before_it_gets_its_vote() -> None:
+def test_learner_is_replaced_if_another_node_takes_its_storage() -> None:
     """No node reaches the learner at its old address, so it would never get its vote."""
     store = Store(2)
     store.change(model="node_and_disk_majority", storage=True, placed=True)
@@ -294,9 +295,9 @@ def test_learner_is_moved_with_its_storage_before_it_gets_its_vote() -> None:
     learner = next(member for member in store.picture.members if member.voter == QUORUM_VOTER)
     others = tuple(member for member in store.picture.members if member.voter != QUORUM_VOTER)
     store.change(members=(*others, replace(learner, in_place=False)))
-    assert next_vote_step(store.picture) == MoveQuorumMember(learner.id)
-    store.change(members=(*others, learner))
-    assert next_vote_step(store.picture) == Promote(learner.id)
+    store.change(runs=True)
+    store.settle()
+    assert (store.removed, store.voters) == ([learner.id], {QUORUM_VOTER, 1, 2})
 
 
 @pytest.mark.conformance("QU-17")

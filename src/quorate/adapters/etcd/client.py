@@ -290,7 +290,7 @@ class EtcdClient:
         return await self._change_member("Cluster/MemberRemove", member_id)
 
     async def move_member(self, member_id: int, peer_urls: Sequence[str]) -> tuple[Member, ...]:
-        """Record the new address of a member. It does no harm to repeat this call."""
+        """Record the new address of a voter, never of a learner. It does no harm to repeat this call."""
         request = MemberUpdateRequest(member_id, tuple(peer_urls))
         call = "Cluster/MemberUpdate"
         answer = await self._ask(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=True)

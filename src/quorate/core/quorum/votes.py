@@ -128,7 +128,11 @@ class AddQuorumMember(LocalValue):
 
 
 class MoveQuorumMember(LocalValue):
-    """Step: give the quorum resource's member the address of the node that controls the storage."""
+    """Step: give the quorum resource's member the address of the node that controls the storage.
+
+    The member must have its vote. After a move, etcd lists a learner as a voter, although it never votes (etcd's
+    issue 21694). If the other votes were removed then, the database would be lost.
+    """
 
     id: int
 
@@ -264,9 +268,7 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
                 return VoteWait("another vote is being changed")
             return RecordQuorum(votes=False, pending=True, member=name)
         if vote_state.placed and not mine.in_place:
-            # another node controls the storage by now, so the other members would not reach the member at its old
-            # address
-            return MoveQuorumMember(mine.id)
+            return Remove(mine.id, QUORUM_VOTER)  # another node controls the storage by now, and a learner cannot move
         return Promote(mine.id)
     if vote_state.lacks_data and vote_state.quorum_votes:
         return _removal(
