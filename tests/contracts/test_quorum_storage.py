@@ -312,6 +312,23 @@ async def test_known_storage_that_has_become_empty_is_refused(any_world: World) 
     await any_world.way(1).claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING)
 
 
+async def test_no_claim_is_written_below_a_storage_that_is_unmounted_during_the_claim(tmp_path: Path) -> None:
+    """The empty mount point would then count as the storage, and the quorum resource would lose its vote."""
+    folder = tmp_path / "storage"
+    folder.mkdir()
+    (folder / "claim").write_bytes(claim_block.encode(Claim(CLUSTER, 2, "0" * 16, 0, NOTHING), yielded=False))
+
+    def unmount(path: Path) -> Mount:
+        folder.rename(tmp_path / "away")
+        folder.mkdir()
+        return Mount(path, "ext4", "disk")
+
+    way = Directory(folder, limit_s=20.0, find_mount=unmount)
+    with pytest.raises(StorageLost):
+        await way.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING, known=True)
+    assert list(folder.iterdir()) == []
+
+
 async def test_unreachable_storage_does_not_count_as_one_without_the_data_of_a_member(any_world: World) -> None:
     """An unreachable storage once counted as one that had lost its data, and the quorum resource lost its vote."""
     control = await claimed(any_world, 1)

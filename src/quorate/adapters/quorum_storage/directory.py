@@ -138,13 +138,15 @@ class Directory:
             raise ClaimRefused(error("quorum_directory_unsafe", where=str(self.path), path=self.path, reason=reason))
         lock = os.open(self.path / "lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         try:
-            claim = self._claim_with_lock(lock, wanted, unchanged_claim, newest)
+            claim = self._claim_with_lock(lock, wanted, unchanged_claim, newest, known=known)
         except BaseException:
             os.close(lock)
             raise
         return claim, lock
 
-    def _claim_with_lock(self, lock: int, wanted: Claim, unchanged_claim: Claim | None, newest: Progress) -> Claim:
+    def _claim_with_lock(
+        self, lock: int, wanted: Claim, unchanged_claim: Claim | None, newest: Progress, *, known: bool
+    ) -> Claim:
         if not take_lock(lock):
             raise ClaimRefused(self._held_problem())
         read = self.read_claim()
@@ -155,7 +157,7 @@ class Directory:
         if former is not None and not yielded and not self.lock_ends_with_holder and former != unchanged_claim:
             raise ClaimRefused(error("quorum_storage_claim_moves", where=str(self.path), node=former.node))
         claim = replace(wanted, progress=former.progress if former is not None else Progress())
-        self.write_claim(claim, yielded=False)
+        self.write_claim(claim, yielded=False, is_first=former is None and not known)
         (self.path / "member").mkdir(mode=0o700, exist_ok=True)
         flush_shared_folder(self.path)  # the first claim has made both names
         return claim
@@ -193,9 +195,13 @@ class Directory:
                     raise
         return None
 
-    def write_claim(self, claim: Claim, *, yielded: bool) -> None:
-        """Write a claim, and flush it to the storage. Raises OSError."""
-        descriptor = os.open(self.path / "claim", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+    def write_claim(self, claim: Claim, *, yielded: bool, is_first: bool = False) -> None:
+        """Write a claim, and flush it to the storage. Raises OSError.
+
+        Only the first claim creates the file. The storage can be unmounted at any moment, and leave an empty folder.
+        """
+        flags = os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC | (os.O_CREAT if is_first else 0)
+        descriptor = os.open(self.path / "claim", flags, 0o600)
         try:
             os.pwrite(descriptor, claim_block.encode(claim, yielded=yielded), 0)
             os.fdatasync(descriptor)
