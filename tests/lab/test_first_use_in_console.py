@@ -76,7 +76,7 @@ def test_mistake_in_a_file_of_nginx_is_found_from_the_red_box(lab: Lab, page: Pa
     expect(box).to_have_count(0)
 
 
-def test_mistyped_setting_of_postgresql_is_found_and_corrected_from_the_boxes(lab: Lab, page: Page) -> None:
+def test_mistyped_setting_of_postgresql_is_refused_and_the_right_one_waits_for_a_restart(lab: Lab, page: Page) -> None:
     make_service(page, "PostgreSQL", name="db", address="10.77.9.101/24")
     box = page.locator(".notice.bad")
     expect(box).to_have_count(0, timeout=1)  # a database that is being created is no problem
@@ -84,17 +84,13 @@ def test_mistyped_setting_of_postgresql_is_found_and_corrected_from_the_boxes(la
     until("the replicas are complete", lambda: "replicas_not_ready" not in quorate(lab, 1, "status").stdout)
     page.get_by_role("link", name="server", exact=True).click()
     page.get_by_role("link", name="Change…", exact=True).first.click()
-    give_settings(page, "shared_bufers=64MB")
-    page.goto("/groups/db")
-    expect(page.locator(".notice.warn")).to_contain_text("still runs with the old value of: settings")
-    page.locator(".notice.warn").get_by_role("link", name="Restart").click()
-    confirm(page)
-    page.goto("/groups/db")
-    expect(box).to_contain_text("The next try")
-    expect(box.locator("h2")).to_contain_text('unrecognized configuration parameter "shared_bufers"')
-    box.get_by_role("link", name="Change server").click()
-    expect(page.get_by_role("dialog").locator("input:visible").first).to_have_value("shared_bufers=64MB")
+    dialog = page.get_by_role("dialog")
+    dialog.locator("[name$=settings]").fill("shared_bufers=64MB")
+    expect(dialog.get_by_text('unrecognized configuration parameter "shared_bufers"')).to_be_in_viewport()
     give_settings(page, "shared_buffers=64MB")
     page.goto("/groups/db")
-    expect(page.locator(".state")).to_contain_text("online on")
+    box = page.locator(".notice.warn")
+    expect(box).to_contain_text("to use shared_buffers")
+    expect(box).to_contain_text("quorate replica restart db")
+    assert quorate(lab, 1, "replica", "restart", "db").returncode == 0
     expect(page.locator(".notice")).to_have_count(0)

@@ -386,6 +386,7 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
         scenario.cli(1, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", "--preferred", "node1", *options)
         trial = ReplicaTrial(scenario, "db", random.Random(1))
         trial.wait_for_replicas()
+        scenario.cli(1, "resource", "set", "db/server", "settings=work_mem=7MB")  # this must not forbid the failover
         with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
             assert clients.can_write()
             shell_on(scenario, 1, f"fsfreeze --freeze {DISK}")

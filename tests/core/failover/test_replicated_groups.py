@@ -23,6 +23,7 @@ from quorate.core.failover.replica_answers import ANSWER_WITHIN_S
 from quorate.core.forecast.losses import loss_of
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict
+from quorate.core.group_run.probation import on_probation
 from quorate.core.placement.choose import objection
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
@@ -852,6 +853,17 @@ def test_new_group_that_is_started_on_another_node_creates_no_data_on_its_first_
     cluster.run()
     assert [state.data for state in cluster.replicas.values()] == ["data of 2"] * 3
     assert cluster.view.assignments["g"].record.owner == 2
+
+
+@pytest.mark.parametrize("is_tried", [False, True])
+def test_tried_change_of_a_running_database_does_not_forbid_its_failover(is_tried: bool) -> None:
+    """It may run for months without a restart. On probation, it would stay on a disk that is full or hangs."""
+    cluster = ReplicatedCluster()
+    cluster.change(tries_values=is_tried)
+    cluster.run()
+    cluster.change(properties={"access": "new"})
+    cluster.run()
+    assert on_probation(cluster.view, cluster.view.resources["r"].record) != is_tried
 
 
 def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:

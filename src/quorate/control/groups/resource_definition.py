@@ -247,6 +247,7 @@ def change_resource(
     fields = fields_of(RESOURCE, values)
     if manifest is not None:
         fields["required_proof"], fields["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
+        fields["tries_values"] = manifest.tries_values
     changed = replace(
         spec, properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **fields
     )
@@ -446,6 +447,7 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
         spec,
         required_proof=manifest.required_proof,
         can_be_suspended=manifest.can_be_suspended,
+        tries_values=manifest.tries_values,
         delete_requires_all_nodes=every,
         is_replicated=manifest.is_replicated,
         keeps_acknowledged_changes=manifest.keeps_acknowledged_changes,

@@ -117,6 +117,8 @@ class ResourceRun(MutableState):
             (self.starting_digest or self.digest) if self.state == "online" else self.digest if self._was_online else ""
         )
         self._was_online = False
+        if shown in self.proven_digests and spec.tries_values:
+            shown = self.digest  # it runs on with a change that every node has tried, perhaps for months
         if not shown and self.digest in proven_anywhere:
             shown = self.digest  # the present owner keeps the digest, because the node that reported it may be evicted
         if shown and shown not in self.proven_digests:

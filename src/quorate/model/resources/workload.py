@@ -105,6 +105,8 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     """The proof that the type requires, because the kernel cannot end all its resource handles within G (design §4)."""
     can_be_suspended: bool = False
     """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
+    tries_values: bool = False
+    """True if the nodes try new properties before these are stored."""
 
 
 class FailRequest(Value, frozen=True, kw_only=True):

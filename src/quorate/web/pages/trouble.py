@@ -17,7 +17,12 @@ from quorate.schema.objects import GroupView, NodeView, ResourceView
 from quorate.schema.support import ResourceLog
 from quorate.web.pages.remedies import Button, Remedy, act, change, page_of, placement_remedies, remedy_of, see
 
-SHOWN_WARNINGS: Final = frozenset({"change_not_in_effect", "health_check_never_passed", "replica_fails"})
+SHOWN_WARNINGS: Final = frozenset(
+    {
+        *("change_not_in_effect", "health_check_never_passed"),
+        *("replica_fails", "replica_stalled", "replica_lags", "restart_pending"),
+    }
+)
 """The warnings about a resource that the page of its group shows, although the group runs."""
 
 
