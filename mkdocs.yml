@@ -24,6 +24,8 @@ nav:
   - Run a service:
       - howto/services.md
       - howto/replicated-databases.md
+      - howto/postgresql-backups.md
+      - howto/postgresql-upgrade.md
       - howto/containers.md
       - howto/virtual-machines.md
       - howto/shared-disks.md

@@ -19,7 +19,7 @@ from typing import Final
 
 import inputs
 
-VERSIONS: Final = ("16", "17", "18")
+VERSIONS: Final = ("15", "16", "17", "18")
 LIBRARIES: Final = ("bzip2", "libssh2", "libxml2-16", "zstd")
 """What Debian's newest pgBackRest needs besides the libraries of PostgreSQL."""
 LOCK: Final = inputs.HERE.parent / f"tests/locks/postgresql-{platform.machine()}.json"

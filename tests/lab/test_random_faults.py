@@ -1,7 +1,8 @@
 """Random faults on real nodes with four kinds of groups, while clients use all of them.
 
 Each round causes up to three faults that overlap, and then repairs everything. The checkers run outside the nodes: no
-group has two owners, no acknowledged row is lost, and every group serves its clients again. One seed gives the same
+group has two owners, no acknowledged row is lost, and every group serves its clients again. In the end, a restore
+of the database with replicas must have every acknowledged row, too. One seed gives the same
 faults and pauses, but the nodes can react with another timing. To repeat a run:
 
     QUORATE_TEST_SEED=7 QUORATE_TEST_FAULT_SECONDS=60 .venv/bin/python -m pytest -s tests/lab/test_random_faults.py
@@ -23,10 +24,10 @@ from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost, check_one_owner
-from real_nodes.made_labs import node_states, quorate_output, sync_disk, voters_up, with_systemd
+from real_nodes.made_labs import node_states, quorate_output, run_long, sync_disk, voters_up, with_systemd
 from real_nodes.process_watch import ProcessWatch
 from real_nodes.under_watch import until
-from servers.postgresql_programs import PROGRAMS
+from servers.postgresql_programs import PROGRAMS, programs_of
 
 from quorate.lab import backends, outages
 from quorate.lab.cluster import Lab
@@ -57,6 +58,9 @@ INSERT = (
     "RETURNING token"
 )
 """Each row has the name of the node that has written it. No later row can stand in for a lost one."""
+VERSION = ("15", "18")[SEED % 2]
+"""The version of the database with replicas."""
+REPOSITORY = f"{SHARED_POINT}/backups"
 ON_DISK = f"{PROGRAMS}/postgres -D /srv/disk/data -p 5433"
 
 
@@ -91,7 +95,13 @@ GROUPS = (
         is_database=True,
         is_main_process=lambda line: line.startswith(ON_DISK.replace(" ", "\0").encode()),
     ),
-    Group("replicas", "10.77.9.104", 5432, "--type postgresql --set 'access=host all all all trust'", is_database=True),
+    Group(
+        "replicas",
+        "10.77.9.104",
+        5432,
+        f"--type postgresql --set 'access=host all all all trust' --set 'backup_options=repo1-path={REPOSITORY}'",
+        is_database=True,
+    ),
 )
 
 PREPARE = f"""
@@ -107,6 +117,7 @@ events {{}}
 http {{ access_log off; server {{ listen 80; location / {{ return 200 "$HOSTNAME"; }} }} }}
 END
 install {SHARED_POINT}/{AGENT} /usr/sbin/
+install -d -o postgres {REPOSITORY}
 mkdir -p {SHARED_POINT}/$HOSTNAME /var/log/quorate
 echo "{SHARED_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
 mount /var/log/quorate
@@ -238,7 +249,8 @@ def commands() -> Iterator[str]:
         if name == "disk":
             yield f"{create} disk-files --type 'File System' --set device={path('disk')} --set mount_point=/srv/disk"
             needs += " and [disk-files]"
-        yield f"{create} {name}-service {group.service} --depends-on '{needs}'"
+        programs = f"--set program_folder={programs_of(VERSION)}" if name == "replicas" else ""
+        yield f"{create} {name}-service {group.service} {programs} --depends-on '{needs}'"
         yield f"group start {name} --wait"
 
 
@@ -318,6 +330,13 @@ def watched(lab: Lab, group: Group) -> Iterator[None]:
         assert watch.has_seen_group, "the watch does not know the process"
 
 
+def check_restore(lab: Lab, group: Group, backup: str) -> None:
+    """Check that an old backup and the archive have every acknowledged row. No client may write any more."""
+    run_long(lab, "postgresql", "backup", group.name)  # it waits until the primary has filled all gaps
+    run_long(lab, "postgresql", "restore", group.name, "--backup", backup, "--yes")
+    check_rows(lab, group)
+
+
 def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: Machines) -> None:
     print(f"QUORATE_TEST_SEED={SEED} QUORATE_TEST_FAULT_SECONDS={SECONDS:g}")
     choose = random.Random(SEED)
@@ -325,6 +344,7 @@ def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: 
         for group in GROUPS:
             stack.enter_context(watched(machines.lab, group))
         check_recovery(machines)
+        backup = run_long(machines.lab, "postgresql", "backup", "replicas").split()[2]
         end_s, count = boot_time_s() + SECONDS, 0
         while boot_time_s() < end_s:
             for _ in range(choose.randint(1, 3)):
@@ -335,3 +355,4 @@ def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: 
             check_recovery(machines)
         machines.say(f"{count} faults")
         ReplicaTrial(Scenario(machines.lab, print), "replicas", choose).wait_for_replicas()
+    check_restore(machines.lab, GROUPS[-1], backup)

@@ -21,6 +21,7 @@ from quorate.api.handlers import (
     can_run_handlers,
     cluster_handlers,
     configuration_handlers,
+    database_handlers,
     drill_handlers,
     group_handlers,
     joining_handlers,
@@ -48,6 +49,7 @@ from quorate.control.execution import wait
 from quorate.control.execution.access import Role
 from quorate.control.execution.change import Change
 from quorate.control.groups import (
+    adoption,
     checkpoints,
     copy_resource,
     dependency_changes,
@@ -344,6 +346,14 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("POST", "/v1/resources", group_handlers.create_resource, "ignore_agent"),
     Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.resource_log, ("limit", "after")),
     _read_route("/v1/resources/{name}", object_handlers.show_resource, "all"),
+    _administrator_route("POST", "/v1/groups/{name}/adopt", change_by(adoption.adopt_data, adoption.data_adopted)),
+    Route(
+        "POST",
+        "/v1/nodes/{name}/database-job",
+        Role.ADMINISTRATOR,
+        database_handlers.database_job,
+        runs_on_named_node=True,
+    ),
     _read_route("/v1/resources/{name}/runs", answer_of(job_runs.list_job_runs)),
     _read_route("/v1/resources/{name}/explanation", answer_of(explain.explain_resource_view)),
     _administrator_route("PATCH", "/v1/resources/{name}", group_handlers.change_resource, "ignore_agent"),

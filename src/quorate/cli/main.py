@@ -39,7 +39,7 @@ SECTIONS = {
 MORE = {
     "Set-up": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network", "interface"),
     "Configuration": ("properties", "set", "export", "diff", "apply", "import", "type", "group-set", "fault-domain"),
-    "Databases": ("replica",),
+    "Databases": ("replica", "postgresql"),
     "What happened": ("incident", "history", "events", "availability", "operation", "support-bundle"),
     "What would happen": ("what-if", "forecast", "lab"),
 }

@@ -109,6 +109,11 @@ def next_run(
     return run_at(missed_s) or following
 
 
+def last_time_s(schedule: str, now_s: float) -> float:
+    """Return the newest scheduled time that has come, in the time zone of this node."""
+    return next(_times(_fields(schedule), read_zone(""), math.floor(now_s) + 0.5, reverse=True), 0.0)
+
+
 def _fields(schedule: str) -> str:
     return WORDS.get(schedule.strip(), schedule)
 

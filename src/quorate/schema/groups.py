@@ -44,3 +44,11 @@ class MaintenanceRequest(Value, frozen=True, kw_only=True):
     on: bool = True
     for_s: int = 0
     """The number of seconds after which the maintenance ends automatically, or 0 if a person must end it."""
+
+
+class AdoptionRequest(Value, frozen=True, kw_only=True):
+    """The decision that the data on one node replace those of all other replicas."""
+
+    node: str
+    folder: str = ""
+    """A folder beside the data folder, which then takes its place. Empty: the data folder itself."""

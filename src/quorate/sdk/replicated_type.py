@@ -63,6 +63,19 @@ class ReplicaPosition(msgspec.Struct, frozen=True):
     """The place of the newest change. It begins with the generation, and later changes have a higher value."""
 
 
+class Adoption(msgspec.Struct, frozen=True):
+    """The decision of a person that the data on this node replace those of all replicas."""
+
+    number: int
+    """Each decision has a higher one."""
+    folder: str = ""
+    """Where the data are. Empty if they are in the place of the replica already."""
+    given_up: tuple[str, ...] = ()
+    """The identities of the data before this decision, and before earlier ones."""
+    generation: int = 0
+    """The highest generation before this decision."""
+
+
 class MembersDoNotFollow(ResourceFailed):
     """Raised by `online` if the new primary works, but too few members of its promotion follow it.
 
@@ -86,6 +99,16 @@ class ReplicatedType(ResourceType):
 
     promotion: Promotion | None = None
     """How the replica of this node becomes primary. The host sets it before it calls `online`."""
+    given_up: tuple[str, ...] = ()
+    """The identities of data that a person has given up since this copy was made. The host sets it before `rebuild`,
+    which must then replace such data by a full copy."""
+
+    async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
+        """Let other data be this replica, sealed. Return their identity, and the highest generation that was used.
+
+        Count the generations in an archive, too. After a crash, the host calls this method again with the same number.
+        """
+        raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its folder'}")
 
     @abstractmethod
     async def has_data(self) -> bool:

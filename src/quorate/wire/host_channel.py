@@ -177,7 +177,16 @@ class Online(_Message, frozen=True, tag="online"):
     promotion: Promotion | None = None
 
 
-ReplicaAction = Literal["create", "seal", "follow", "rebuild", "acknowledge"]
+class Adoption(msgspec.Struct, frozen=True):
+    """The newest decision of a person to go on with other data. `given_up` has the identities of former data."""
+
+    number: int = 0
+    folder: str = ""
+    given_up: tuple[str, ...] = ()
+    generation: int = 0
+
+
+ReplicaAction = Literal["create", "adopt", "seal", "follow", "rebuild", "acknowledge"]
 
 
 class ReplicaStep(_Message, frozen=True, tag="replica_step"):
@@ -194,6 +203,7 @@ class ReplicaStep(_Message, frozen=True, tag="replica_step"):
     copies: int = 0
     order: int = 0
     """A number by which the service recognises that `acknowledge` was carried out."""
+    adoption: Adoption = Adoption()
     request: ReplicaRequest | None = None
     """The request of a person that comes before `follow`. The host carries out each request once."""
 
@@ -308,6 +318,8 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     number: int
     """The replica accepts no change from a primary with a smaller assignment number."""
     data: str = ""
+    adoption: int = 0
+    used_generation: int = 0
     position: tuple[int, ...] | None = ()
     """None while the replica does not know its position."""
     complete: bool = False

@@ -27,6 +27,7 @@ from quorate.core.group_run.probation import on_probation
 from quorate.core.placement.choose import objection
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
+from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model import keys
@@ -116,7 +117,7 @@ class ReplicatedCluster(SmallCluster):
                 return
             case Create():
                 state = replace(state, data=f"data of {node}", complete=True)
-            case Seal(number=number):
+            case Seal(number=number) | Adopt(number=number):
                 state = replace(state, number=number)
             case Follow(primary=primary, number=number) | Rebuild(primary=primary, number=number):
                 source = self.replicas[primary]

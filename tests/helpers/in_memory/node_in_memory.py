@@ -52,6 +52,7 @@ from quorate.schema.probes import ProbePlan, SentProbes
 from quorate.schema.support import MachineDescription
 from quorate.schema.validation import MachineFacts
 from quorate.telemetry import Measurements
+from quorate.wire.host_channel import ControlAnswer, Json
 
 
 @dataclass
@@ -72,6 +73,9 @@ class NodeInMemory:
     alert_sender: MemoryAlertSender = field(default_factory=MemoryAlertSender)
     checks: dict[str, tuple[NodeCheck, ...]] = field(default_factory=dict)
     """What the resource types answer if they are asked about this node."""
+    control_answers: list[ControlAnswer] = field(default_factory=list)
+    """What the resources of this node answer to the next operations of their types."""
+    controlled: list[tuple[str, str, Json]] = field(default_factory=list)
     facts: MachineFacts = field(default_factory=lambda: MachineFacts(host_name=""))
     path_states: tuple[PathState, ...] = ()
     last_report: Report | None = None
@@ -129,6 +133,10 @@ class NodeInMemory:
 
     async def check_node(self, question: NodeQuestion) -> NodeAnswer | None:
         return NodeAnswer(checks=self.checks.get(question.type, ()))
+
+    async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
+        self.controlled.append((resource, verb, body))
+        return self.control_answers.pop(0) if self.control_answers else ControlAnswer(0, problem="it is not open here")
 
     async def machine_facts(self) -> MachineFacts:
         return replace(self.facts, host_name=f"node{self.node}", cluster="alpha", wall_time_s=self.now_s)

@@ -116,6 +116,13 @@ def quorate_output(lab: Lab, number: int, *words: str) -> str:
     return done.stdout
 
 
+def run_long(lab: Lab, *words: str) -> str:
+    """Run a command that may take minutes, such as a restore, on the first node. Return what it printed."""
+    done = backends.run(lab.backend, lab.machine(1), (*PROGRAM, *words), limit_s=600, capture=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
 def shown(lab: Lab, *words: str, on: int = 1) -> dict[str, Any]:
     """Run `quorate ... --json` on a node, and return what this node shows. Return nothing if the command fails.
 

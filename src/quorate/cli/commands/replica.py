@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import click
 
+from quorate.cli.commands.adopt import adopt
 from quorate.cli.session import Session, changes, not_empty, reads
 
 
 @click.group()
 def replica() -> None:
     """Show, restart and rebuild the replicas of a database."""
+
+
+replica.add_command(adopt)
 
 
 @replica.command("list")

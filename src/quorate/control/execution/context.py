@@ -28,6 +28,7 @@ from quorate.schema.probes import ProbePlan, SentProbes
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 from quorate.schema.validation import MachineFacts
 from quorate.telemetry import Measurements
+from quorate.wire.host_channel import ControlAnswer, Json
 
 
 class ReplicaChanges(Protocol):
@@ -106,6 +107,9 @@ class Context(ReadContext, Protocol):
 
     async def check_node(self, question: NodeQuestion) -> NodeAnswer | None:
         """Ask a resource type if this node has what a new resource needs. Return None if there is no answer in time."""
+
+    async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
+        """Return the answer of a resource on this node to an operation that only its type has."""
 
     def note(self, level: Literal["warning", "info", "trace"], event: str, **fields: object) -> None:
         """Write a line into the log of this node."""

@@ -11,6 +11,7 @@ from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.replicas import policy_of
 from quorate.core.reasons import node_name, node_title
 from quorate.core.replication.choice import missing_answers, without_never_primary
+from quorate.model.resources.database_jobs import DATABASE_TYPE
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
@@ -54,8 +55,12 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     if others := [node for node in copies if node not in up and node not in awaited]:
         steps.append(f"or start a node with a copy that may be older: {_names(view, others)}")
     if not off and all(node in lost for node in copies) and all(node in lost or node not in up for node in awaited):
+        begin = "if no node has the data any more, restore a backup into the data folder of one node, and begin again"
+        if found.spec.type == DATABASE_TYPE:
+            steps.append(f"if no node has the data any more, restore them: quorate postgresql restore {group.name!r}")
+            begin = "or begin again with an empty database"
         steps.append(
-            "if no node has the data any more, restore a backup into the data folder of one node, and begin again: "
+            f"{begin}: "
             f"quorate group stop {group.name!r} --wait, "
             f"then quorate resource delete {view.resource_name(found.spec)!r} (all files "
             "stay), then create the resource again"

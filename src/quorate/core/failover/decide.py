@@ -12,6 +12,7 @@ from __future__ import annotations
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
+from quorate.core.failover.adopted_data import go_to_adopted_data
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
@@ -74,7 +75,14 @@ def _decide_placed_group(
         return found
     if now.phase == "hold":
         return on_hold(placement_state, group, now, fact, decision_time)
-    for leave in (return_after_failed_move, go_to_first_data, leave_lost_data, leave_unfit_owner, leave_never_primary):
+    for leave in (
+        go_to_adopted_data,
+        return_after_failed_move,
+        go_to_first_data,
+        leave_lost_data,
+        leave_unfit_owner,
+        leave_never_primary,
+    ):
         if (found := leave(placement_state, group, now, decision_time)) is not None:
             return found
     if (why := reason_to_leave(fact, view.intent(group.id))) is not None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from quorate.core.replication.adoption import adoption_of
 from quorate.core.replication.durability import InForce
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
@@ -24,6 +25,10 @@ class ReplicaState(LocalValue):
     number: int = 0
     """The replica accepts no change from a primary with a smaller assignment number."""
     data: str = ""
+    adoption: int = 0
+    """The number of the decision to adopt data, with which this copy was made."""
+    used_generation: int = 0
+    """The highest generation that the type has found outside the cluster when it adopted data."""
     position: Position = ()
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
@@ -85,6 +90,7 @@ class Rebuild(LocalValue, kw_only=True):
 
     primary: int
     number: int
+    adoption: int = 0
 
 
 class Open(LocalValue, kw_only=True):
@@ -140,8 +146,10 @@ def replica_step(
         return Seal(number=number) if fact.number < number else None
     if assignment.phase != "run" or assignment.owner == node or not record.data:
         return None
+    if record.adoption is not None or assignment.owner in record.incomplete:
+        return None  # a person has named other data, and no primary has them yet
     if not fact.complete and not record.relies_on(node):
-        return Rebuild(primary=assignment.owner, number=number)
+        return Rebuild(primary=assignment.owner, number=number, adoption=adoption_of(record.data))
     if fact.complete and fact.data == record.data and fits:
         if node not in record.incomplete:
             return Follow(primary=assignment.owner, number=number)

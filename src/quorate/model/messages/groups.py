@@ -223,6 +223,39 @@ PROBLEMS: Final[Messages] = {
         "repeat this command",
         status=409,
     ),
+    "group_without_database": Message(
+        "group {group} has no resource of the type postgresql",
+        cause="Only this type has backups, and can adopt other data.",
+        remedy="see the resources of the group: quorate group show {group!q}",
+    ),
+    "adoption_while_running": Message(
+        "group {group} is not stopped, so its data cannot be replaced",
+        cause="A primary that runs would acknowledge changes that are then lost.",
+        remedy="stop it first: quorate group stop {group!q} --wait",
+        status=409,
+    ),
+    "adoption_on_other_node": Message(
+        "{node!n} is no possible owner of the database of group {group}",
+        cause="The node with the adopted data becomes the primary.",
+        remedy="put the data on a possible owner; `quorate group show {group!q}` lists the replicas",
+    ),
+    "adoption_needs_level": Message(
+        "data can be adopted only at functional level {level} or higher",
+        cause="A node with an earlier release would go on with its own data.",
+        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
+        status=409,
+    ),
+    "adoption_not_confirmed": Message(
+        "the answer was not the name of group {group}, so no data were replaced",
+        cause="The command asks before it replaces data.",
+        remedy="run the command again, and type the name; or add `--yes`",
+    ),
+    "database_job_failed": Message(
+        "on {node!n}: {why}",
+        cause="A backup, a restore or a question about them has failed. The data of the database are unchanged.",
+        remedy="correct the cause, and run the command again",
+        status=409,
+    ),
     "loss_with_target": Message(
         "a node cannot be chosen together with `--accept-loss`",
         cause="The cluster chooses the node whose replica is the newest, so that as few changes as possible are lost.",

@@ -243,6 +243,15 @@ REASONS: Final[Messages] = {
         cause="The disk is not mounted, the data were deleted or replaced, or the disk was put back to an older copy. "
         "This replica cannot become primary.",
     ),
+    "data_not_adopted": Message(
+        "{node} has not adopted the new data of resource {subject:RESOURCE} yet",
+        cause="Somebody has decided that the data on this node replace all others. If that fails, `quorate status` "
+        "says why. Another `quorate replica adopt` replaces the decision.",
+    ),
+    "data_adopted": Message(
+        "only {node} has the adopted data of resource {subject:RESOURCE}",
+        cause="The other replicas get a new copy when the group has started there.",
+    ),
     "data_unknown": Message(
         "data of resource {subject:RESOURCE} may exist on nodes that have not reported yet: {detail:NODES}",
         cause="A new resource with replicas begins when every possible owner has said if it has data. Otherwise "

@@ -68,6 +68,14 @@ class DurabilityRecord(Value, frozen=True, kw_only=True):
     setting: Setting = ALONE
 
 
+class Adoption(Value, frozen=True, kw_only=True):
+    """The decision of a person that the data on one node replace all others, for example after a restore."""
+
+    node: int
+    folder: str = ""
+    """Where these data are. Empty if they are in the place of the replica already."""
+
+
 class ReplicationRecord(Value, frozen=True, kw_only=True):
     """What the cluster knows for certain about the copies of one replicated resource."""
 
@@ -80,6 +88,10 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     incomplete: tuple[int, ...] = ()
     """The nodes whose replicas may not have a whole copy, because they get a new one. No durability record names them.
     """
+    adoption: Adoption | None = None
+    """The decision that its node has not carried out yet (`core.replication.adoption`)."""
+    given_up: tuple[str, ...] = ()
+    """The identities that the data had before such decisions, the newest first. New copies may replace these data."""
 
     def relies_on(self, node: int) -> bool:
         """Return True if a durability record names the replica of this node."""

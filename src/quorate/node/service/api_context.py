@@ -27,6 +27,7 @@ from quorate.node.log import log
 from quorate.node.quorum.light_config import light_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.quorum.witness_check import witness_problems
+from quorate.node.service.hosts import HostConnections
 from quorate.node.service.node_checks import NodeChecks
 from quorate.node.service.support_data import SupportData
 from quorate.node.tasks.disk_claims import claim_problems
@@ -62,6 +63,7 @@ class ApiContext:
         problems: Callable[[], tuple[Problem, ...]],
         votes_waiting: Callable[[], str],
         stop_node: Callable[[], None],
+        hosts: HostConnections,
     ) -> None:
         self._context = context
         self.node, self.view, self.store = context.node, context.view, context.store
@@ -76,6 +78,7 @@ class ApiContext:
         self.store_problems = problems
         self._votes_waiting = votes_waiting
         self._stop_node = stop_node
+        self.control = hosts.control
         self.newest_witness_log = SeenWitnessLog(context.file_paths.seen_witness_log).newest
         self.check_node = NodeChecks().answer
         self._support = SupportData(context.file_paths, context.view, secret_keys)

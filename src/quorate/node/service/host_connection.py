@@ -15,6 +15,8 @@ from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.wire import host_channel as channel
 
+CONTROL_LIMIT_S: Final = 8.0
+"""Less than the time for which a node waits that has forwarded the request."""
 RETRY_S = 0.02
 
 _REASONS = {
@@ -260,6 +262,19 @@ class HostConnection:
         if answer.problem:
             return f"the cluster has started it there earlier, and cannot stop it: {answer.problem}"
         return answer.body if isinstance(answer.body, str) else None
+
+    async def control(self, resource: str, verb: str, body: channel.Json) -> channel.ControlAnswer:
+        """Return the answer of a resource to an operation that only its type has."""
+        request = next(self._request_ids)
+        self._searches[request] = asyncio.get_running_loop().create_future()
+        self._write(channel.Control(request, resource, verb, body))
+        try:
+            await asyncio.wait({self._searches[request]}, timeout=CONTROL_LIMIT_S)
+        finally:
+            waiting = self._searches.pop(request)
+        if waiting.done() and (waiting.result().problem or waiting.result().body is not None):
+            return waiting.result()
+        return channel.ControlAnswer(request, problem="the resource is busy, or its host does not answer")
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         wanted = open_message(spec, self._find_related_names(spec), maintained=maintained)

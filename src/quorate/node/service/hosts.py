@@ -22,6 +22,7 @@ from pathlib import Path
 
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
 from quorate.core.program_locks import ProgramLocks
+from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
@@ -32,7 +33,16 @@ from quorate.node.service.decisions.outputs import SHARED, ReplicaOrder, host_of
 from quorate.node.service.host_connection import HostConnection, Logged
 from quorate.node.service.host_notices import HostNotices
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.host_channel import ReplicaAction, ReplicaReport, ReplicaStep, RequestAnswer, RequestToCluster
+from quorate.wire.host_channel import (
+    Adoption,
+    ControlAnswer,
+    Json,
+    ReplicaAction,
+    ReplicaReport,
+    ReplicaStep,
+    RequestAnswer,
+    RequestToCluster,
+)
 from quorate.wire.host_names import FORMER_PREFIX, OWN_PREFIX
 from quorate.wire.program_requests import ProgramAnswer
 
@@ -195,10 +205,20 @@ class HostConnections:
                 connection.tell(order("seal"))
             case Follow(primary=primary, request=request):
                 connection.tell(replace(order("follow", primary), request=request))
-            case Rebuild(primary=primary):
-                connection.tell(order("rebuild", primary))
+            case Rebuild(primary=primary, adoption=adoption):
+                connection.tell(replace(order("rebuild", primary), adoption=self._adoption(spec, adoption)))
+            case Adopt(adoption=adoption):
+                connection.tell(replace(order("adopt"), adoption=self._adoption(spec, adoption)))
             case UseSetting(setting=setting):
                 connection.tell(order("acknowledge", setting=setting))
+
+    def _adoption(self, spec: ResourceSpec, number: int) -> Adoption:
+        record = self._decisions.view.replication[spec.id].record
+        return Adoption(number, record.adoption.folder if record.adoption else "", record.given_up, record.generation)
+
+    async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
+        """Return the answer of a resource to an operation that only its type has."""
+        return await self._connections_with(resource)[0].control(resource, verb, body)
 
     def _replica_reported(self, report: ReplicaReport) -> None:
         numbers = {known.record.name: node for node, known in self._decisions.view.nodes.items()}
@@ -209,6 +229,8 @@ class HostConnections:
         state = ReplicaState(
             number=report.number,
             data=report.data,
+            adoption=report.adoption,
+            used_generation=report.used_generation,
             position=report.position or (),
             is_exact=report.position is not None,
             complete=report.complete,

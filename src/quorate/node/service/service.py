@@ -94,6 +94,7 @@ class Service:
             problems=lambda: self._problems.all(),  # noqa: PLW0108 - created below
             votes_waiting=lambda: self._votes.waiting,
             stop_node=lambda: run_loop.spawn(shutdown.run()),
+            hosts=self._hosts,
         )
         self._api = ApiListeners(context, run_loop=run_loop, api=api)
         self._background = BackgroundTasks(

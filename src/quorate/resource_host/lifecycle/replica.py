@@ -20,7 +20,7 @@ from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.runtime.threads import in_thread
-from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica, ReplicatedType
+from quorate.sdk.replicated_type import Adoption, MembersDoNotFollow, Promotion, Replica, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
@@ -35,6 +35,9 @@ class Remembered(Value, frozen=True, kw_only=True):
     """What a node must know about its replica after a restart."""
 
     number: int = 0
+    adoption: int = 0
+    """The number of the decision to adopt data, with which this copy was made."""
+    used_generation: int = 0
     complete: bool = False
     data: str = ""
     """The identity of the data."""
@@ -179,6 +182,9 @@ class HostedReplica:
             return  # the replica has seen a newer assignment, perhaps while this step waited
         primary, self._is_not_followed = Replica(step.primary, step.address), False
         match step.action:
+            case "adopt":
+                given = step.adoption
+                await self._adopt(Adoption(given.number, given.folder, given.given_up, given.generation))
             case "create":
                 await self._type.create()
                 position = await self._type.position()
@@ -191,6 +197,7 @@ class HostedReplica:
                 await self._remember(number=step.number)
                 await self._follow(primary, step.request)
             case "rebuild":
+                self._type.given_up = step.adoption.given_up if step.adoption.number > self._remembered.adoption else ()
                 request, self._stopped_for = (
                     self._stopped_for.id if self._stopped_for else self._remembered.request,
                     None,
@@ -199,7 +206,8 @@ class HostedReplica:
                 self.runs = self._follows = True
                 await self._rebuild(primary)
                 position = await self._type.position()
-                await self._remember(number=step.number, complete=True, data=position.data if position else "")
+                data = position.data if position else ""
+                await self._remember(number=step.number, complete=True, data=data, adoption=step.adoption.number)
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
                 self._setting, self._since = (step.members, step.copies), in_force.order
@@ -253,6 +261,12 @@ class HostedReplica:
 
         await asyncio.shield(start_task(change(), f"note of replica {self._resource_id}", raises=OSError))
 
+    async def _adopt(self, adoption: Adoption) -> None:
+        if adoption.number > self._remembered.adoption:
+            self.runs, self._follows = True, False
+            data, used = await self._type.adopt_data(adoption)
+            await self._remember(complete=True, data=data, adoption=adoption.number, used_generation=used)
+
     def _write(self, remembered: Remembered) -> None:
         make_folder(self._file.parent)
         folder = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -292,6 +306,8 @@ class HostedReplica:
             resource_id=self._resource_id,
             number=self._remembered.number,
             data=position.data if position else self._remembered.data,
+            adoption=self._remembered.adoption,
+            used_generation=self._remembered.used_generation,
             position=position.order if position else None,
             complete=self._remembered.complete and (position is not None or fits),
             has_data=has_data,

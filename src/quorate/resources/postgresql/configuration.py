@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
+from quorate.resources.postgresql.backup_properties import archive_settings
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import FIXED, LOCAL_SESSION, RECEIVER_SESSION, SESSION
 from quorate.resources.postgresql.tls import CERTIFICATE, METHODS, RECEIVER_CERTIFICATE, Login, Proof, client_values
@@ -108,6 +109,7 @@ def main_file(settings: Settings, folder: str, log_disk_bytes: int) -> str:
     values = {
         **_DEFAULTS,
         "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a forgotten slot must not fill it
+        **archive_settings(settings.backup_options, settings.given, folder),
         **settings.given,
         **fixed_values(settings, copies_slots=False),
         "quorate.name_prefix": NAME_PREFIX,

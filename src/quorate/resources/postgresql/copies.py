@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
 from quorate.model.amounts import size_text
@@ -160,10 +160,12 @@ class Copies:
         finally:
             self.progress = ""
 
-    async def replace(self, primary: Replica, tablespaces: list[str]) -> None:
+    async def replace(
+        self, primary: Replica, tablespaces: list[str], from_backup: Callable[[], Awaitable[bool]]
+    ) -> None:
         """Replace the data by those of the primary, after `check`. The server is stopped. Raise ResourceFailed.
 
-        Afterwards, the data still count as incomplete.
+        Afterwards, the data still count as incomplete. `from_backup` returns True if it has filled the empty folders.
         """
         found = await self._folders.look(self._server.settings)
         if found.usable:
@@ -176,6 +178,9 @@ class Copies:
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._folders.run))
         folders = await self._folders.begin_copy(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable copy"
+        if reason and self._server.settings.copy_from_backup:
+            await self._run("restoring a backup", "/bin/sh", "-c", EMPTY, "sh", *folders)
+            reason = "" if await from_backup() else reason
         if reason:
             self._context.log(f"getting a full copy from {primary.node}: {reason}")
             await self._copy(primary, source, folders)

@@ -11,6 +11,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
+from quorate.resources.postgresql.backup_properties import BACKUP_PROPERTIES
 from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
 
@@ -107,6 +108,7 @@ MANIFEST: Final = Manifest(
             words="true if subscribers or other programs read the changes through logical slots",
             takes_effect=_AT_ONCE,
         ),
+        *BACKUP_PROPERTIES,
         PropertyDefinition(
             name="user",
             kind=PropertyKind.STRING,
@@ -144,6 +146,10 @@ class Settings(msgspec.Struct, frozen=True):
     settings: list[str]
     preload: list[str]
     logical_replication: bool
+    backup_options: list[str]
+    backup_schedule: str
+    full_backup_schedule: str
+    copy_from_backup: bool
     user: str
     stop_limit_ms: int
     disk_timeout_ms: int

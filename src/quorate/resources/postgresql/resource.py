@@ -12,14 +12,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Mapping
+from functools import partial
 from typing import ClassVar, Final
 
 from quorate.model.base import replace
+from quorate.model.resources.database_jobs import JOB_VERB
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.postgresql import statements
+from quorate.resources.postgresql.backups.backups import Backups, check_schedules
 from quorate.resources.postgresql.changes import Changes
 from quorate.resources.postgresql.copies import Copies
 from quorate.resources.postgresql.disk_check import DiskCheck
@@ -42,8 +45,8 @@ from quorate.resources.postgresql.trial import check_values
 from quorate.resources.program_checks import check_program
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
-from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
+from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
 
 READY_LIMIT_S: Final = 2.0
 """How long `stand_by` waits for the server and for the primary. What takes longer goes on afterwards."""
@@ -77,7 +80,8 @@ class Postgresql(ReplicatedType):
                 NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
             )
         server = programs / "postgres"
-        return *check_program("program_folder", str(server), settings.user), *await check_values(settings, server)
+        values = check_schedules(settings) or await check_values(settings, server)
+        return *check_program("program_folder", str(server), settings.user), *values
 
     @override
     async def open(self) -> None:
@@ -91,6 +95,7 @@ class Postgresql(ReplicatedType):
         self._setting = LoadedSetting(self.context, self._folders, self._server, self._logins)
         self._members = Members(self.context, self._server, self._setting, self._logins.former)
         self._log = ServerLog(self._server)
+        self._backups = Backups(self.context, self._folders, self._server, lambda: self.read_settings(Settings))
         self._copies = Copies(self.context, self._folders, self._server, self._logins)
         self._disk = FullDisk(self.context, self._folders, self._server)
         self._disk_check = DiskCheck(self.context, self._server)
@@ -115,7 +120,13 @@ class Postgresql(ReplicatedType):
     @override
     async def close(self) -> None:
         """Remove the configuration and the keys. The data stay, because nobody could bring them back."""
+        await self._backups.stop_all()
         await self._folders.remove()
+
+    @override
+    async def control(self, verb: str, body: Json) -> Json:
+        """Begin a backup or a restore, or return how far it is."""
+        return await self._backups.job(body) if verb == JOB_VERB else await super().control(verb, body)
 
     # ---------------------------------------------------------------- data
 
@@ -145,15 +156,46 @@ class Postgresql(ReplicatedType):
         self.context.log(f"using the database that exists in {settings.data_folder}")
 
     @override
+    async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
+        """Let the data in the named folder be this replica. The former data stay in another folder."""
+        self._disk.end_leaving()
+        await self.offline()
+        settings = self._server.settings = self.read_settings(Settings)
+        used = await self._backups.other_data.put_in_place(settings, adoption)
+        await self._renew_settings()
+        await self.seal()
+        while self._sealed_at is None and await self._standby_position() is None:
+            report_waiting(self.context, "reading the log")
+            if self._log.refusal or not self._server.running:
+                reason = self._log.refusal or await self._server.why_not_started()
+                raise ResourceFailed(f"PostgreSQL does not start with the adopted data: {reason}")
+        assert self._sealed_at is not None
+        return self._sealed_at.data, used
+
+    async def _give_up_former_data(self, primary: Replica) -> None:
+        """Give up data from before an adoption, but only when a primary runs with the adopted ones."""
+        settings, other = self.read_settings(Settings), self._backups.other_data
+        if await other.is_given_up(settings, self.given_up):
+            self._server.settings = settings
+            await self._setting.write()
+            if await self._copies.ask(primary) is None:
+                raise ResourceFailed(self._copies.refusal or self._copies.silence)
+            await other.give_up(settings)
+
+    @override
     async def rebuild(self, primary: Replica) -> None:
         """Get the differences from the primary, or a full copy, and follow it."""
         self._disk.end_leaving()
         await self.offline()
+        await self._give_up_former_data(primary)
         settings = await self._renew_settings()
         await self._setting.write()
         tablespaces = await self._copies.check(primary)
         with self._copies.attempt(primary):
-            await self._copies.replace(primary, tablespaces)
+            ask, after_adoption = partial(self._copies.ask, primary), bool(self.given_up)
+            await self._copies.replace(
+                primary, tablespaces, lambda: self._backups.copy(ask, after_adoption=after_adoption)
+            )
             await self._changes.look_at_programs(settings)  # the copy has brought its version
             await self._setting.write(primary, uses_prefix=self._copies.knows_prefix)
             await self._server.start(standby=True)
@@ -410,6 +452,7 @@ class Postgresql(ReplicatedType):
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
         await self._setting.load_credentials()
+        await self._backups.before_promotion()
         role = self._logins.begin_as_primary(generation)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions together with its replicas
         return await self._setting.hold_back(statements.END_READERS, statements.promote(generation), *role, closes=True)
@@ -440,6 +483,7 @@ class Postgresql(ReplicatedType):
         problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
         for work, harm in (
             (self._renew_logins, "the certificates of the replicas cannot be renewed"),
+            (self._backups.step, "backups are not possible"),
             (self._history.step, "the archive may lack history files that a restore needs"),
             (lambda: self._changes.step(self.read_settings(Settings)), "changed properties cannot be loaded"),
             (self._slots.step_as_primary, "the slots cannot be checked"),
@@ -488,6 +532,7 @@ class Postgresql(ReplicatedType):
                 await wait_with_progress(self.context, "writing to the disk", self._server.query("CHECKPOINT"))
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
         self._disk_check.stop()
+        await self._backups.stop_primary()
         if not await self._server.stop():
             self.context.log("PostgreSQL was killed, because it did not stop in time", level="warning")
 
@@ -497,6 +542,7 @@ class Postgresql(ReplicatedType):
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
         self._disk_check.stop()
         await self._server.kill()
+        await self._backups.stop_all()
 
     @override
     async def looks_alive(self) -> bool:

@@ -47,7 +47,8 @@ def revised(records: Records, write: Write) -> Records | None:
     replication = written.get("replication", records.replication)
     assert isinstance(assignment, Assignment)
     assert isinstance(replication, ReplicationRecord)
-    if records.replication.data not in {"", replication.data}:
+    is_adopted = records.replication.adoption is not None or replication.adoption is not None
+    if records.replication.data not in {"", replication.data} and not is_adopted:
         raise Broke("data were created from nothing a second time")
     facts = {key: fact for key, fact in written.items() if isinstance(fact, ReplicaFact)}
     return Records(

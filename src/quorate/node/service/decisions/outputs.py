@@ -5,6 +5,7 @@ from __future__ import annotations
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import Note, Request
 from quorate.core.group_run import Command
+from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, Seal
 from quorate.model.base import LocalValue
@@ -33,7 +34,7 @@ class ReplicaOrder(LocalValue):
     """Asks the caller to tell the host of a replicated resource what its replica must do now."""
 
     spec: ResourceSpec
-    step: Open | Close | Seal | Follow | Rebuild | Create | UseSetting
+    step: Open | Close | Seal | Follow | Rebuild | Create | Adopt | UseSetting
     number: int = 0
     """If the step tells the primary to use another setting: the number by which its confirmation is recognised."""
 

@@ -15,6 +15,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.first_data import first_data_obstacle
 from quorate.core.failover.replica_answers import present_facts
 from quorate.core.placement.replicas import has_replica, policy_of, replica_nodes
+from quorate.core.replication.adoption import Adopt, adoption_of, adoption_step, identity
 from quorate.core.replication.durability import Ordered, UseSetting, WriteRecord, next_step, record_for_start
 from quorate.core.replication.replica import (
     Close,
@@ -78,6 +79,7 @@ class Replicas:
     def reported(self, resource: str, state: ReplicaState) -> None:
         """Record what a host reports about its replica."""
         known = self._view.resources.get(resource)
+        state = replace(state, data=state.data and identity(state.data, state.adoption))
         if known is not None and self._states.get(resource) != state:
             self._states[resource] = state
             self._highest[resource, state.data] = max(state.position, self._highest.get((resource, state.data), ()))
@@ -153,11 +155,13 @@ class Replicas:
 
     def _wanted(
         self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str, now: float
-    ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild | Create | UseSetting]:
+    ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild | Create | Adopt | UseSetting]:
         """Yield the next step of a replica, or the record that must be written first."""
         known = self._view.replication.get(spec.id)
         leads = (assignment.owner, assignment.incarnation, assignment.phase) == (self._node, incarnation, "run")
-        if leads and known is None:
+        if known is not None and known.record.adoption is not None and known.record.adoption.node == self._node:
+            yield from self._adopting(spec, assignment, known.record, state, incarnation)
+        elif leads and known is None:
             may_begin = first_data_obstacle(self._view, spec, self._node) is None
             intent = self._view.intent(spec.group)
             if not may_begin or not should_be_online(spec, intent):
@@ -188,6 +192,21 @@ class Replicas:
         elif not leads and known is not None and state.in_force is None:
             yield from self._as_standby(spec, assignment, known.record, state, incarnation)
 
+    def _adopting(
+        self,
+        spec: ResourceSpec,
+        assignment: Assignment,
+        record: ReplicationRecord,
+        state: ReplicaState,
+        incarnation: str,
+    ) -> Iterator[ReplicationRecord | Adopt]:
+        self._given_up.discard(spec.id)
+        fact, known = self._fact(spec, state, incarnation), self._view.replicas.get(spec.id, {}).get(self._node)
+        reported = known.record if known is not None else None
+        wanted = adoption_step(record, assignment.number, fact, reported, state.used_generation)
+        if wanted is not None:
+            yield wanted
+
     def _as_standby(
         self,
         spec: ResourceSpec,
@@ -196,7 +215,7 @@ class Replicas:
         state: ReplicaState,
         incarnation: str,
     ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild]:
-        rebuild = Rebuild(primary=assignment.owner, number=assignment.number)
+        rebuild = Rebuild(primary=assignment.owner, number=assignment.number, adoption=adoption_of(record.data))
         if spec.id in self._given_up and assignment.phase == "run":
             self._given_up.discard(spec.id)
             yield rebuild
@@ -282,7 +301,8 @@ class Replicas:
         known = self._view.replicas.get(spec.id, {}).get(self._node)
         record = self._view.replication.get(spec.id)
         # A replica that does not know its data yet can follow the primary, which refuses it if the data are others.
-        data = state.data or (record.record.data if record is not None and state.complete else "")
+        assumed = record.record.data if record is not None and state.complete else ""
+        data = state.data or (assumed if adoption_of(assumed) == state.adoption else "")
         written = known.record.highest if known is not None and known.record.data == data else ()
         highest = max(state.position, written, self._highest.get((spec.id, data), ()))
         return ReplicaFact(

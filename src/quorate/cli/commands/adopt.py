@@ -1,0 +1,53 @@
+"""The command `quorate replica adopt`."""
+
+from __future__ import annotations
+
+import secrets
+
+import click
+
+from quorate.cli.session import Session, changes, not_empty
+
+
+@click.command()
+@click.argument("group", metavar="GROUP")
+@click.option("--node", required=True, callback=not_empty, metavar="NODE", help="Use the data on this node.")
+@click.option(
+    "--folder",
+    default="",
+    callback=not_empty,
+    metavar="PATH",
+    help="Use the data in this folder. Its path must be that of data_folder, followed by a dot and a word.",
+)
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@changes
+def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> None:
+    r"""Go on with the data on one node, after a restore or a major upgrade.
+
+    The group must be stopped. When it starts again, all other replicas get a new copy, also if they have newer data.
+    With --folder, the node keeps its present data in a folder whose name ends with `.replaced-` and a number.
+
+    The command always waits until the node has adopted the data, even without --wait. Only PostgreSQL can do this.
+
+    \b
+    Examples:
+      quorate replica adopt db --node n1 --reason "restored with Barman"
+      quorate replica adopt db --node n1 --folder /var/lib/postgresql/quorate.new
+    """
+    from quorate.cli.database_jobs import confirm_adoption, run_job
+    from quorate.model.resources.database_jobs import DatabaseJobRequest
+    from quorate.schema.groups import AdoptionRequest
+
+    body = AdoptionRequest(node=node, folder=folder.rstrip("/"))
+    preview = session.change("POST", "groups", group, "adopt", body=body, preview=True)
+    question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", folder=body.folder)
+    found = run_job(session, node, question).found
+    if session.preview:
+        session.finish(preview, "data adopted")
+    if not yes and found is not None:
+        confirm_adoption(group, node, found.folder)
+    session.wait_s = session.timeout_s
+    session.finish(session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=FAILED)
+
+
+FAILED = "the data were not adopted; `quorate status` says why"

@@ -1,0 +1,102 @@
+"""The command with which a person names the data of a replicated resource (decision 0250)."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
+from quorate.control.execution.group_state import assignment_of, is_group_offline
+from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
+from quorate.control.execution.wait import Condition, Outcome
+from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.replica_answers import present_facts, replicated_resource
+from quorate.core.fencing.required_proof import missing_proofs_for_loss
+from quorate.core.membership.versions import functional_level
+from quorate.core.placement.replicas import possible_nodes
+from quorate.core.reasons import node_name
+from quorate.core.replication.adoption import with_adoption
+from quorate.model import keys
+from quorate.model.problems import Problem, Refused, error
+from quorate.model.records import guard
+from quorate.model.resources.database_jobs import DATABASE_TYPE
+from quorate.model.resources.replication import Adoption, ReplicationRecord
+from quorate.model.resources.workload import ResourceSpec, wants_online
+from quorate.schema.groups import AdoptionRequest
+
+ADOPTION_LEVEL: Final = 3
+"""Below this functional level, a node would ignore the decision."""
+
+
+def database_of(view: ClusterView, name: str) -> ResourceSpec:
+    """Return the database of a group. Raises Refused."""
+    group = require(find_group, view, name)
+    spec = replicated_resource(view, group.id)
+    if spec is None or spec.type != DATABASE_TYPE:
+        raise Refused([error("group_without_database", where="group", group=group.name)])
+    return spec
+
+
+def adopt_data(
+    view: ClusterView, name: str, request: AdoptionRequest, change_context: ChangeContext
+) -> Change[ChangeResult]:
+    """Go on with the data on one node. All other replicas get a new copy when the group starts."""
+    spec, problems = database_of(view, name), list[Problem]()
+    group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
+    if node is not None and node.node not in view.authority.up():
+        problems.append(error("node_down", where="node", node=node.name))
+    if node is not None and node.node not in possible_nodes(view, spec):
+        problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name))
+    if not _is_stopped(view, group.id):
+        problems.append(error("adoption_while_running", where="group", group=group.name))
+    if functional_level(view) < ADOPTION_LEVEL:
+        problems.append(error("adoption_needs_level", where="group", level=ADOPTION_LEVEL))
+    for needed in missing_proofs_for_loss(view, group.id):
+        former = node_name(view, needed.node)
+        problems.append(error("former_primary_may_run", where="group", group=group.name, node=former))
+    if node is None or problems:
+        raise Refused(problems)
+    known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
+    facts = (one.record for one in view.replicas.get(spec.id, {}).values())
+    wanted = Adoption(node=node.node, folder=request.folder)
+    record = with_adoption(known.record if known is not None else ReplicationRecord(), wanted, view.nodes, facts)
+    guards = (
+        guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),
+        guard(keys.ASSIGNMENT + group.id, view.assignments.get(group.id)),
+        guard_intent(view, group.id),
+        guard(place, known),
+    )
+    change = Change(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
+    source = f" in {request.folder}" if request.folder else ""
+    return audited(change, change_context, "adopt", "group", f"the data{source} on {node.name} replace all others")
+
+
+def _is_stopped(view: ClusterView, group: str) -> bool:
+    """Return True if the group is offline. The last report of a lost owner does not count: its end needs a proof."""
+    now = assignment_of(view, group)
+    is_lost = now is not None and not view.owner_is_up(now)
+    return is_group_offline(view, group) or (is_lost and not wants_online(view.intent(group)))
+
+
+def data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
+    """Return the condition that the named node has the data and the group. It fails if the node has a new problem."""
+    earlier = _problem(first, done.id)
+
+    def check(view: ClusterView) -> Outcome:
+        spec, now = replicated_resource(view, done.id), assignment_of(view, done.id)
+        known = view.replication.get(spec.id) if spec is not None else None
+        if known is None or now is None or _problem(view, done.id) not in {"", earlier}:
+            return "failed"
+        is_there = now.phase == "run" and now.owner not in known.record.incomplete
+        return "done" if known.record.adoption is None and is_there else "pending"
+
+    return check
+
+
+def _problem(view: ClusterView, group: str) -> str:
+    """Return the problem of the replica that has not adopted its data yet."""
+    spec = replicated_resource(view, group)
+    known = view.replication.get(spec.id) if spec is not None else None
+    if spec is None or known is None or known.record.adoption is None:
+        return ""
+    fact = present_facts(view, spec.id).get(known.record.adoption.node)
+    return fact.problem if fact is not None else ""

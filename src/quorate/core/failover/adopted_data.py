@@ -1,0 +1,28 @@
+"""Move a group to the node whose data a person has named (decision 0250)."""
+
+from __future__ import annotations
+
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
+from quorate.core.failover.replica_answers import replicated_resource
+from quorate.core.placement.choose import objection
+from quorate.core.placement.state import PlacementState
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason
+
+
+def go_to_adopted_data(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+) -> DecisionResult | None:
+    """Wait until the named node has adopted its data, and then give it the group. No other node could start it."""
+    spec = replicated_resource(placement_state.view, group.id)
+    known = placement_state.view.replication.get(spec.id) if spec is not None else None
+    if spec is None or known is None or (known.record.adoption is None and now.owner not in known.record.incomplete):
+        return None
+    node = known.record.durability[-1].primary
+    if known.record.adoption is not None:
+        return DecisionResult(waits=(Reason(code="data_not_adopted", node=node, subject=spec.name),))
+    why = Reason(code="data_adopted", node=node, subject=spec.name)
+    against = Reason(code="locked_from_moving") if group.locked_from_moving else objection(placement_state, group, node)
+    if against is not None:
+        return DecisionResult(waits=(why, against))
+    return assignment_result(stop_assignment(now, node, "data_found", (why,), decision_time), now.owner, node)

@@ -1,0 +1,61 @@
+"""The properties for backups, and the settings of PostgreSQL that follow from them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
+
+ARCHIVE_SCRIPT: Final = "pgbackrest-archive"
+"""pgBackRest makes no backup unless `archive_command` contains its name."""
+
+BACKUP_PROPERTIES: Final = (
+    PropertyDefinition(
+        name="backup_options",
+        kind=PropertyKind.STRINGS,
+        form=PropertyForm.SETTING,
+        default=[],
+        example="repo1-path=/mnt/backup/db",
+        words="options of pgBackRest, each NAME=value, for a repository that all nodes reach; empty: no backups",
+        reserved_names=("lock_path", "pg1_host", "pg1_path", "pg1_port", "pg1_socket_path", "pg1_user"),
+        takes_effect=TakesEffect.AT_ONCE,
+    ),
+    PropertyDefinition(
+        name="backup_secrets",
+        kind=PropertyKind.STRINGS,
+        form=PropertyForm.ENVIRONMENT,
+        secret=True,
+        words="secret options of pgBackRest, each NAME=value, such as repo1-cipher-pass",
+        takes_effect=TakesEffect.AT_ONCE,
+    ),
+    *(
+        PropertyDefinition(
+            name=name,
+            kind=PropertyKind.STRING,
+            default=default,
+            words=f"when the primary makes {kind} backup, as in a crontab; empty: never",
+            takes_effect=TakesEffect.AT_ONCE,
+        )
+        for name, kind, default in (
+            ("backup_schedule", "an incremental", "0 2 * * *"),
+            ("full_backup_schedule", "a full", "0 2 * * 0"),
+        )
+    ),
+    PropertyDefinition(
+        name="copy_from_backup",
+        kind=PropertyKind.BOOLEAN,
+        default=False,
+        words="true if a replica that needs a full copy first tries the newest backup, to spare the primary",
+        takes_effect=TakesEffect.AT_ONCE,
+    ),
+)
+
+
+def archive_settings(backup_options: Collection[str], given: Collection[str], folder: str) -> dict[str, str]:
+    """Return defaults for the settings of the archive. `given` has the names of the administrator's settings."""
+    if backup_options:
+        command = f"/bin/sh {folder}/{ARCHIVE_SCRIPT} %p %f"
+        return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"}
+    # After backups were turned off, `archive_mode` stays on until a restart. Without a command, the disk would fill.
+    return {} if any(name.lower().startswith("archive_") for name in given) else {"archive_command": "/bin/true"}

@@ -1,0 +1,115 @@
+"""Reads what a repository contains, and decides which backups and files belong to the history of a database."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+import msgspec
+
+from quorate.model.base import LocalValue
+from quorate.model.resources.database_jobs import DatabaseBackup
+from quorate.resources.postgresql.positions import log_place
+from quorate.sdk.resource_type import ResourceFailed
+
+
+class Database(LocalValue, kw_only=True):
+    """One database of a stanza. A major upgrade adds another one."""
+
+    data: str
+    version: str
+    archive: str
+    """The name of its folder in the archive."""
+    newest_file: str = ""
+    """The file of the log with the highest name."""
+
+
+class Backup(LocalValue, kw_only=True):
+    """One backup. `begin` and `end` are places in the log."""
+
+    shown: DatabaseBackup
+    database: Database
+    began_s: float
+    begin: int
+    end: int
+    tablespaces: Mapping[int, str] = {}
+    """The folder of each tablespace, by its number. pgBackRest lists them only if it is asked for one backup."""
+
+
+class Catalog(LocalValue):
+    """The content of a stanza, the oldest first. It has no databases if the stanza does not exist."""
+
+    databases: tuple[Database, ...] = ()
+    backups: tuple[Backup, ...] = ()
+
+
+class History(LocalValue):
+    """A timeline, and the places at which its ancestors end."""
+
+    timeline: int
+    earlier: Mapping[int, int]
+
+    def contains(self, backup: Backup) -> bool:
+        """Return True if the log of this timeline continues a backup."""
+        return backup.shown.timeline == self.timeline or backup.end <= self.earlier.get(backup.shown.timeline, -1)
+
+    def files(self, begin: int, end: int, file_bytes: int) -> Iterator[str]:
+        """Yield the names of the files with the log from `begin` on, without the file that contains `end`."""
+        for number in range(begin // file_bytes, end // file_bytes):
+            ancestors = (timeline for timeline, last in sorted(self.earlier.items()) if number < last // file_bytes)
+            yield file_of(next(ancestors, self.timeline), number * file_bytes, file_bytes)
+
+
+def file_of(timeline: int, place: int, file_bytes: int) -> str:
+    """Return the name of the file that contains a place of the log."""
+    return f"{timeline:08X}{place >> 32:08X}{(place & 0xFFFFFFFF) // file_bytes:08X}"
+
+
+def begin_of(file: str, file_bytes: int) -> int:
+    """Return the first place in a file of the log."""
+    return (int(file[8:16], 16) << 32) + int(file[16:24], 16) * file_bytes
+
+
+def read_history(timeline: int, text: str) -> History:
+    """Read the history file of a timeline."""
+    lines = (line.split() for line in text.splitlines())
+    return History(timeline, {int(one[0]): log_place(one[1]) for one in lines if len(one) > 1 and one[0].isdigit()})
+
+
+def read_catalog(text: str) -> Catalog:
+    """Read the output of `pgbackrest info` for one stanza. Raise ResourceFailed."""
+    try:
+        (stanza,) = msgspec.json.decode(text)
+        if stanza["status"]["code"] == 99:
+            raise ResourceFailed(" ".join(stanza["repo"][0]["status"]["message"].split()))
+        newest = {one["database"]["id"]: one["max"] or "" for one in stanza.get("archive", ())}
+        databases = {
+            one["id"]: Database(
+                data=str(one["system-id"]),
+                version=one["version"],
+                archive=f"{one['version']}-{one['id']}",
+                newest_file=newest.get(one["id"], ""),
+            )
+            for one in sorted(stanza["db"], key=lambda one: one["id"])
+        }
+        backups = tuple(
+            Backup(
+                shown=DatabaseBackup(
+                    name=one["label"],
+                    kind={"incr": "incremental", "diff": "differential"}.get(one["type"], one["type"]),
+                    ended_s=one["timestamp"]["stop"] + 1.0,  # pgBackRest drops the fraction
+                    version=databases[one["database"]["id"]].version,
+                    timeline=int(one["archive"]["stop"][:8], 16),
+                    size_bytes=one["info"]["size"],
+                ),
+                database=databases[one["database"]["id"]],
+                began_s=one["timestamp"]["start"],
+                begin=log_place(one["lsn"]["start"]),
+                end=log_place(one["lsn"]["stop"]),
+                tablespaces={int(space["oid"]): space["destination"] for space in one.get("tablespace") or ()},
+            )
+            for one in stanza["backup"]
+            if one["archive"]["stop"] and "lsn" in one  # not those of a stopped server
+        )
+    except (ValueError, KeyError, TypeError, IndexError) as problem:
+        raise ResourceFailed(f"pgBackRest has not listed its backups: {' '.join(text.split())[:200]}") from problem
+    return Catalog(tuple(databases.values()), backups)

@@ -1,0 +1,137 @@
+"""Puts the data that a person has named in the place of the replica, and gives up copies from before that decision."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
+
+from quorate.files.paths import flush_folder, locate_file, read_start
+from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.resources.database_jobs import FoundData
+from quorate.resources.postgresql.folders import DISK_LIMIT_S, INCOMPLETE, Folders, data_version
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.programs import NoPrograms, find_programs
+from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.sdk.replicated_type import Adoption
+from quorate.sdk.resource_type import ResourceFailed
+
+T = TypeVar("T")
+
+ORIGIN: Final = "quorate.adopted"
+"""The file with the `Origin` of the data. Copies and backups contain it, too."""
+WRITE_ORIGIN: Final = f"""cd "$1" && printf %s "$2" >{ORIGIN}.new && sync {ORIGIN}.new && mv {ORIGIN}.new {ORIGIN} &&
+{{ [ -e standby.signal ] || rm -f {STANDBY_MARK}; }} && sync ."""
+"""Also lets data count that somebody has promoted by hand."""
+
+
+class Origin(Value, frozen=True, kw_only=True):
+    """Says by which decision the data were adopted."""
+
+    number: int = 0
+    used_timeline: int = 0
+    """The highest timeline from before the decision. Backups up to it may belong to another history."""
+    given_up: tuple[str, ...] = ()
+
+
+class OtherData:
+    """Works on the data folder and on the folders beside it. All functions raise ResourceProblem."""
+
+    def __init__(self, folders: Folders, server: Server) -> None:
+        self._folders, self._server = folders, server
+        self._disk = DiskWork("the disk of PostgreSQL", DISK_LIMIT_S)
+
+    async def on_disk(self, work: Callable[[], T]) -> T:
+        """Return the result of work that blocks."""
+        try:
+            return await self._disk.run(work)
+        except NoPrograms as problem:
+            raise ResourceFailed(str(problem)) from problem
+        except (OSError, DiskNotResponding) as problem:
+            raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
+
+    async def origin(self, folder: str) -> Origin:
+        """Return the origin of the data in a folder."""
+
+        def work() -> Origin:
+            try:
+                return decode(read_start(f"{folder}/{ORIGIN}", 4096), Origin, ORIGIN)
+            except (FileNotFoundError, Damaged):
+                return Origin()
+
+        return await self.on_disk(work)
+
+    async def inspect(self, settings: Settings, folder: str) -> FoundData:
+        """Describe the data in a folder, or in the data folder. Raise ResourceFailed if they cannot be adopted."""
+        data, named = Path(settings.data_folder), Path(folder or settings.data_folder)
+
+        def work() -> FoundData:
+            if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
+                raise ResourceFailed(f"{named} is not beside the data folder; give it a name such as {data}.new")
+            there = replace(settings, data_folder=str(named))
+            if not (version := data_version(there)) or not (named / "global/pg_control").exists():
+                raise ResourceFailed(f"{named} has no database")
+            if Path(f"{named}{INCOMPLETE}").exists():
+                raise ResourceFailed(f"the copy in {named} is not complete")
+            if (named / "recovery.signal").exists() or (named / "backup_label").exists():
+                raise ResourceFailed(f"the backup in {named} has not read its log; start it once, and stop it again")
+            lock = named / "postmaster.pid"
+            if lock.exists() and os.fsencode(self._folders.run) not in read_start(str(lock), 4096):
+                raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
+            if named != data and (os.path.ismount(named) or os.path.ismount(data)):
+                raise ResourceFailed(f"a mount point cannot be renamed; put the data into {data} yourself")
+            find_programs(there, version)
+            return FoundData(folder=str(named), version=version)
+
+        return await self.on_disk(work)
+
+    async def put_in_place(self, settings: Settings, adoption: Adoption) -> int:
+        """Let the data folder have the named data. The server is stopped. Return the highest used timeline.
+
+        The former data stay in another folder. After a crash, a second call does the rest.
+        """
+        data = settings.data_folder
+        folder, present = adoption.folder or data, await self.origin(data)
+        if present.number == adoption.number and not await self.on_disk(Path(folder).exists):
+            return present.used_timeline
+        await self.inspect(settings, folder)
+        used = max(adoption.generation, (await self.origin(folder)).used_timeline)
+        origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
+        end = await self._server.run("/bin/sh", "-c", WRITE_ORIGIN, "sh", folder, encode(origin).decode())
+        await self._server.kill()
+        if end.exit_code != 0:
+            raise ResourceFailed(f"the user {settings.user} cannot write to {folder}: {end.text}")
+        if Path(folder) != Path(data):
+            await self.on_disk(lambda: _swap(data, Path(folder).name, adoption.number))
+        return used
+
+    async def is_given_up(self, settings: Settings, given_up: Collection[str]) -> bool:
+        """Return True if the data folder has one of these databases. Its programs need not be installed any more."""
+
+        def work() -> bool:
+            control = Path(settings.data_folder, "global/pg_control")
+            return control.exists() and str(int.from_bytes(read_start(str(control), 8), sys.byteorder)) in given_up
+
+        return bool(given_up) and await self.on_disk(work)
+
+    async def give_up(self, settings: Settings) -> None:
+        """Let the data count as an unfinished copy of no version, so that they get a full copy."""
+        await self._folders.begin_copy(settings)
+        await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
+
+
+def _swap(data: str, new_name: str, number: int) -> None:
+    with locate_file(data, follow=False) as place:
+        names, kept = {one.name for one in Path(data).parent.iterdir()}, f"{place.name}.replaced-{number}"
+        while place.name in names and kept in names:
+            kept += "x"
+        steps = ((place.name, kept), (place.name + INCOMPLETE, kept + INCOMPLETE), (new_name, place.name))
+        for old, new in steps:
+            if old in names:
+                os.rename(old, new, src_dir_fd=place.folder, dst_dir_fd=place.folder)
+                flush_folder(folder=place.folder)

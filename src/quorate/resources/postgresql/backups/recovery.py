@@ -1,0 +1,154 @@
+"""Restores a backup, and applies the archive to it. The result is a stopped standby whose log ends at the target.
+
+The restored data are never promoted here. The cluster does that later, with a timeline that nobody has used.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from quorate.model.base import LocalValue
+from quorate.model.resources.database_jobs import RestoreTarget
+from quorate.resources.postgresql.backups.catalog import Backup, begin_of, file_of
+from quorate.resources.postgresql.backups.repository import LONG_LIMIT_MS, Repository
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.positions import log_place
+from quorate.resources.postgresql.server import STANDBY_MARK
+from quorate.sdk.resource_type import ResourceFailed
+
+RECOVER: Final = """server=$1 data=$2; shift 2
+own=$(mktemp -d) && echo 'local all all reject' >"$own/access" && touch "$data/recovery.signal" || exit
+trap 'rm -r "$own"' EXIT
+"$server" -D "$data" --config_file=/dev/null --hba_file="$own/access" --ident_file=/dev/null \\
+    --unix_socket_directories="$own" "$@" 2>&1 </dev/null | grep -v 'restored log file' | tail -n 60"""
+CUT: Final = f"""cd "$1/pg_wal" || exit
+set -e; last=$2 bytes=$3 size=$4 place=${{2#????????}}
+if [ "$bytes" != 0 ]; then
+    newest=$(ls | grep -x "[0-9A-F]\\{{8\\}}$place" | tail -n 1)
+    mv "$newest" last
+    truncate -s "$bytes" last
+    truncate -s "$size" last
+fi
+ls | awk -v last="$last" '/^[0-9A-F]/ && (substr($0, 1, 8) > substr(last, 1, 8) ||
+    (length($0) == 24 && substr($0, 9) >= substr(last, 9)))' | xargs rm -f RECOVERYXLOG RECOVERYHISTORY
+rm -f archive_status/*.ready archive_status/"$last".done
+[ "$bytes" = 0 ] || mv last "$last"
+cd .. && rm recovery.signal && touch standby.signal {STANDBY_MARK} && sync --file-system . pg_wal/."""
+"""Removes the log after a place, and all later timelines. The next start would apply them."""
+_SETTINGS: Final = {
+    "archive_cleanup_command": "",
+    "archive_mode": "off",
+    "datestyle": "ISO",
+    "hot_standby": "off",  # so the limits of the primary do not matter
+    "huge_pages": "off",
+    "lc_messages": "C",
+    "listen_addresses": "",
+    "log_checkpoints": "off",
+    "log_destination": "stderr",
+    "log_line_prefix": "",
+    "log_min_messages": "warning",
+    "logging_collector": "off",
+    "recovery_init_sync_method": "syncfs",
+    "recovery_prefetch": "off",
+    "recovery_target_action": "shutdown",
+    "shared_buffers": "128MB",
+    "ssl": "off",
+    "timezone": "UTC",
+}
+"""These replace the settings of ALTER SYSTEM, which the backup contains."""
+_REACHED: Final = "shutdown at recovery target"
+_NOT_REACHED: Final = "recovery ended before configured recovery target"
+
+
+class Recovered(LocalValue, kw_only=True):
+    """Where a recovery has ended. The times are wall times, and 0 if PostgreSQL has not named them."""
+
+    timeline: int
+    end: int
+    last_commit_s: float
+    next_commit_s: float
+
+
+def time_text(time_s: float) -> str:
+    """Return a wall time for people."""
+    return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
+class Recovery:
+    """One restore into the empty folders of `settings`. All functions raise ResourceProblem."""
+
+    def __init__(self, repository: Repository, settings: Settings, programs: Path, backup: Backup) -> None:
+        self._repository, self._settings, self._programs, self._backup = repository, settings, programs, backup
+
+    async def copy_files(self, tablespaces: Mapping[int, str]) -> None:
+        """Restore the files of the backup. `tablespaces` has other folders for its tablespaces."""
+        settings = self._settings
+        words = [f"--set={self._backup.shown.name}", f"--pg1-path={settings.data_folder}", "--type=none", "--no-delta"]
+        words += [f"--tablespace-map={number}={folder}" for number, folder in tablespaces.items()]
+        words += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
+        await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_LIMIT_MS)
+
+    async def apply_log(self, target: RestoreTarget) -> Recovered:
+        """Apply the archive up to the target, which must name a timeline."""
+        stop = f"name={target.name}"
+        if target.time_s:
+            stop = f"time={datetime.fromtimestamp(target.time_s, UTC):%Y-%m-%d %H:%M:%S.%f}+00"
+        to_end = not (target.time_s or target.name)
+        said = await self._run(target.timeline, "lsn=FFFFFFFF/FFFFFFFF" if to_end else stop)
+        last_s = _time_after("last completed transaction was at log time", said)
+        if to_end and _NOT_REACHED in said and (last := re.search(r"redo done at (\S+)", said)):
+            said = await self._run(target.timeline, stop := f"lsn={last[1]}")
+        if _NOT_REACHED in said:
+            ends = f"its last commit is from {time_text(last_s)}" if last_s else "it has no commit after the backup"
+            raise ResourceFailed(f"the archive ends before the target; {ends}; without a target, all of it is restored")
+        if _REACHED in said:  # only a stop without a new restart point writes the exact end into the control file
+            said = await self._run(target.timeline, stop)
+        if _REACHED not in said:
+            reasons = re.findall(r"(?:FATAL|PANIC|ERROR): +(.*)", said)
+            raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or said.strip()[-300:]}")
+        timeline, end, file_bytes = await self._end()
+        newest = self._backup.database.newest_file
+        if to_end and int(newest[:8] or "0", 16) == target.timeline and end < begin_of(newest, file_bytes):
+            before = f"; restore to a time before {time_text(last_s)}" if last_s else ""
+            raise ResourceFailed(f"the archive has a gap at {file_of(timeline, end, file_bytes)}{before}")
+        words = (file_of(timeline, end, file_bytes), str(end % file_bytes), str(file_bytes))
+        cut = await self._repository.shell(CUT, self._settings.data_folder, *words)
+        if cut.exit_code != 0:
+            raise ResourceFailed(f"the log after the target cannot be cut off: {cut.text}")
+        next_s = _time_after(r"stopping before \w+ of transaction \d+, time", said)
+        return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
+
+    async def _run(self, timeline: int, stop: str) -> str:
+        """Run a server that accepts no client, until it ends. Return its last messages."""
+        settings = self._settings
+        fetch = ("/bin/sh", self._repository.starter, f"--pg1-path={settings.data_folder}", "--no-archive-async")
+        values = _SETTINGS | {
+            # PostgreSQL takes a failure for the end of the archive, unless its status is above 125.
+            "restore_command": f"{shlex.join(fetch)} archive-get %f %p || exit $(($? == 1 ? 1 : 255))",
+            "recovery_target_timeline": str(timeline),
+            "max_prepared_transactions": settings.given.get("max_prepared_transactions", "1000"),
+            "shared_preload_libraries": ", ".join(settings.preload),
+        }
+        words = (*(f"--{name}={value}" for name, value in values.items()), f"--recovery_target_{stop}")
+        server = str(self._programs / "postgres")
+        end = await self._repository.shell(RECOVER, server, settings.data_folder, *words, limit_ms=LONG_LIMIT_MS)
+        return end.output
+
+    async def _end(self) -> tuple[int, int, int]:
+        """Return the timeline and the place up to which the log was applied, and the size of its files."""
+        end = await self._repository.shell('"$@"', str(self._programs / "pg_controldata"), self._settings.data_folder)
+        if end.exit_code != 0:
+            raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")
+        values = {name: value.strip() for name, _, value in (line.partition(":") for line in end.output.splitlines())}
+        timeline, place = values["Min recovery ending loc's timeline"], values["Minimum recovery ending location"]
+        return int(timeline), log_place(place), int(values["Bytes per WAL segment"])
+
+
+def _time_after(words: str, messages: str) -> float:
+    found = re.search(rf"{words} (\d\S+ \S+)", messages)
+    return datetime.fromisoformat(found[1]).timestamp() if found else 0.0

@@ -1,0 +1,70 @@
+"""The commands for backups and restores, with a node whose database gives prepared answers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+import pytest
+from in_memory.command_line import CommandLine, command_line
+from in_memory.node_in_memory import cluster_spec
+
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.resources.database_jobs import DatabaseBackup, DatabaseJob, DatabaseJobRequest, FoundData
+from quorate.wire.host_channel import ControlAnswer
+
+BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
+RESTORED = DatabaseJob(is_done=True, found=FoundData(folder="/d.restored-1", version="15", next_commit_s=1.8e9))
+
+
+@pytest.fixture
+def line(tmp_path: Path) -> Iterator[CommandLine]:
+    with command_line(tmp_path) as made:
+        made.do(made.world.put((keys.SPEC_CLUSTER, replace(cluster_spec(), functional_level=3))))
+        made.run("group", "create", "db")
+        made.run("resource", "create", "server", "--group", "db", "--type", "postgresql")
+        made.do(made.world.assign("db", 1))
+        made.do(made.world.report_desired_states("db"))
+        yield made
+
+
+def answer(line: CommandLine, *jobs: DatabaseJob) -> None:
+    line.world.control_answers += [ControlAnswer(0, msgspec.to_builtins(job)) for job in jobs]
+
+
+def test_backup_asks_for_the_same_job_until_it_is_done(line: CommandLine) -> None:
+    done = DatabaseJob(is_done=True, backups=(BACKUP,))
+    answer(line, DatabaseJob(progress="copying"), done, done)
+    assert line.run("postgresql", "backup", "db", "--full") == "db: backup 20261220F is complete\n"
+    first, second = (msgspec.convert(body, DatabaseJobRequest) for _, _, body in line.world.controlled)
+    assert (first == second, first.action, first.is_full) == (True, "backup", True)
+    assert "5 MiB" in line.run("postgresql", "backups", "db")
+    assert "it is not open here" in line.run("postgresql", "backups", "db", status=2)
+
+
+def test_restore_replaces_nothing_before_it_is_confirmed(line: CommandLine) -> None:
+    answer(line, RESTORED, RESTORED, RESTORED)
+    restore = ("postgresql", "restore", "db", "--to-time", "2027-01-15 09:00:00+01:00")
+    assert "quorate replica adopt db --node node1 --folder /d.restored-1" in line.run(*restore, "--preview")
+    assert msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest).target.time_s == 1.8e9
+    assert "question_not_answered" in line.run(*restore, status=2)
+    assert "give a date and a time" in line.run("postgresql", "restore", "db", "--to-time", "noon", status=2)
+    assert not line.world.view.replication
+    line.run(*restore, "--yes", "--timeout", "10ms", status=3)
+    (known,) = line.world.view.replication.values()
+    assert known.record.adoption is not None
+    assert known.record.adoption.folder == "/d.restored-1"
+
+
+def test_adoption_is_recorded_only_if_the_node_has_found_the_data(line: CommandLine) -> None:
+    adopt = ("replica", "adopt", "db", "--node", "node1", "--reason", "restored with Barman", "--timeout", "10ms")
+    line.world.control_answers.append(ControlAnswer(0, problem="/d has no database"))
+    answer(line, RESTORED, RESTORED, RESTORED)
+    assert "/d has no database" in line.run(*adopt, "--yes", status=2)
+    assert "question_not_answered" in line.run(*adopt, status=2)
+    line.run(*adopt, "--preview")
+    assert not line.world.view.replication
+    line.run(*adopt, "--yes", status=3)
+    assert "restored with Barman" in line.run("history", "list")

@@ -1,0 +1,102 @@
+"""A repository of pgBackRest for three real PostgreSQL servers, and what the cluster does around a restore."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import shutil
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+from real_nodes.postgresql_replicas import LIMIT_S, Replicas, ask, at, change
+
+from quorate.model.resources.database_jobs import JOB_VERB, DatabaseJob, DatabaseJobRequest, FoundData, RestoreTarget
+from quorate.model.resources.properties import PropertyValue
+from quorate.resources.postgresql.resource import Postgresql
+from quorate.sdk.replicated_type import Adoption
+from quorate.sdk.resource_type import ResourceFailed
+
+_NUMBERS = itertools.count(1)
+
+
+def use_repository(replicas: Replicas, *options: str, **properties: PropertyValue) -> Path:
+    """Let all replicas back up into one new folder, and return it. Only the first backup is made by itself."""
+    folder = replicas.folder / "repository"
+    folder.mkdir()
+    shutil.chown(folder, "postgres")
+    shutil.chown(replicas.folder, "postgres")
+    given: list[str | int | float | bool] = [f"repo1-path={folder}", "compress-type=lz4", "job-retry=0", *options]
+    for node in (1, 2, 3):
+        change(replicas[node], backup_options=given, **{"backup_schedule": "", "full_backup_schedule": ""} | properties)
+    return folder
+
+
+async def job(replica: Postgresql, action: Any, **details: Any) -> DatabaseJob:
+    """Run a job as the command line does, and return its result. Raise ResourceFailed."""
+    request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=str(next(_NUMBERS)), action=action, **details))
+    async with asyncio.timeout(3 * LIMIT_S):
+        while not (state := msgspec.convert(await replica.control(JOB_VERB, request), DatabaseJob)).is_done:  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+    return state
+
+
+async def failure_of(replica: Postgresql, **target: Any) -> str:
+    """Return why a restore fails."""
+    with pytest.raises(ResourceFailed) as raised:
+        await restored(replica, **target)
+    return str(raised.value)
+
+
+async def restored(replica: Postgresql, **target: Any) -> FoundData:
+    """Restore beside the data of a replica. That must work."""
+    done = await job(replica, "restore", target=RestoreTarget(**target))
+    assert done.found is not None
+    return done.found
+
+
+async def keep_repository(primary: Postgresql) -> None:
+    """Ask a primary what the resource host asks it, until it has nothing more to do for its repository."""
+    async with asyncio.timeout(3 * LIMIT_S):
+        while True:
+            await primary.followers()
+            keeper, work = primary._backups._keeper, primary._backups._work
+            assert keeper is not None, primary.problem()
+            if work is not None and work.done():
+                assert not primary._backups._failure, primary._backups._failure
+                if not keeper.has_work() and primary._history._is_done:
+                    return
+            await asyncio.sleep(0.1)
+
+
+async def archive_all(node: int) -> None:
+    """Wait until a primary has archived every commit."""
+    await ask(node, "SELECT pg_switch_wal()")
+    waiting = "SELECT name FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"
+    async with asyncio.timeout(LIMIT_S):
+        while await ask(node, waiting):
+            await ask(node, "SELECT pg_reload_conf(), pg_sleep(0.1)")
+
+
+async def adopt(replicas: Replicas, node: int, folder: str, generation: int, *given_up: str) -> int:
+    """Do what the cluster does after `replica adopt` and a start. No primary runs. Return the new generation."""
+    data, used = await replicas[node].adopt_data(Adoption(next(_NUMBERS), folder, given_up, generation))
+    position = await replicas[node].position()
+    assert position is not None
+    assert position.data == data
+    generation = 1 + max(generation, used, position.order[0])
+    await replicas.promote(node, generation)
+    return generation
+
+
+async def copy_adopted(replicas: Replicas, node: int, primary: int, *given_up: str) -> None:
+    """Give a replica its first copy after an adoption, and let the primary rely on it."""
+    replicas[node].given_up = given_up
+    await replicas[node].rebuild(at(primary))
+    replicas[node].given_up = ()
+    await replicas[primary].acknowledge_by((f"n{node}",), 1)
+
+
+async def identity_of(node: int) -> str:
+    return (await ask(node, "SELECT system_identifier FROM pg_control_system()")).strip()

@@ -1,0 +1,146 @@
+"""Restores and a major upgrade on three machines, with the commands of docs/howto/postgresql-backups.md."""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from real_nodes.made_labs import namespaced, run_long
+from servers.postgresql_programs import programs_of
+
+from quorate.lab import backends
+from quorate.lab.plan import SHARED_POINT, LabError
+from quorate.lab.scenario import Scenario
+from quorate.lab.type_check.replicas import ReplicaTrial
+
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(900)]
+
+PAGE = Path(__file__).parents[2] / "docs/howto/postgresql-upgrade.md"
+PARENT = "/var/lib/quorate/database"
+DATA = f"{PARENT}/data"
+NODES = ("node1", "node2", "node3")
+ROWS = "SELECT string_agg(number::text, ' ' ORDER BY number) FROM written"
+WAIT = ("--wait", "--timeout", "2min")
+
+
+def shell(scenario: Scenario, node: str, script: str) -> str:
+    lab = scenario.lab
+    end = backends.run(lab.backend, lab.machine(node), ("bash", "-ec", script), limit_s=300, capture=True)
+    assert end.returncode == 0, end.stdout + end.stderr
+    return end.stdout.strip()
+
+
+def as_postgres(script: str) -> str:
+    return f"cd {PARENT}; setpriv --reuid postgres --regid postgres --clear-groups bash -e <<'END'\n{script}\nEND"
+
+
+def sql(scenario: Scenario, node: str, statement: str) -> str:
+    return shell(scenario, node, f'psql -h 127.0.0.1 -U postgres -XAtqc "{statement}" 2>&1 || true')
+
+
+def owner(scenario: Scenario) -> str:
+    return str(scenario.ask("group", "show", "db")["owner"])
+
+
+def check_rows(scenario: Scenario, rows: str, backups: int = 0) -> None:
+    """Wait until all replicas count and have these rows, and until there are so many backups."""
+    ReplicaTrial(scenario, "db", random.Random(1)).wait_for_replicas()
+    scenario.until(f"all have {rows}", lambda: all(sql(scenario, node, ROWS) == rows for node in NODES), 120)
+    words = ("postgresql", "backups", "db", "--json")
+    scenario.until(f"{backups} backups", lambda: len(json.loads(scenario.cli(1, *words))["backups"]) >= backups, 120)
+
+
+@pytest.fixture(scope="module")
+def scenario() -> Iterator[Scenario]:
+    with namespaced("d-restores", 3) as made:
+        for node in NODES:
+            shell(made, node, f"install -d -o postgres {PARENT} {SHARED_POINT}/backups")
+        properties = (
+            *("access=host all all all trust", f"data_folder={DATA}", f"program_folder={programs_of('15')}"),
+            *(f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4", "backup_schedule="),
+        )
+        made.cli(1, "group", "create", "db", "--preferred", "node1")
+        made.cli(1, "resource", "create", "server", "--group", "db", "--type", "postgresql", *properties)
+        made.cli(1, "group", "start", "db", *WAIT)
+        sql(made, owner(made), "CREATE TABLE written AS SELECT 1 AS number")
+        check_rows(made, "1", backups=1)
+        yield made
+
+
+def test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data(scenario: Scenario) -> None:
+    time = sql(scenario, "node1", "SELECT clock_timestamp()")
+    sql(scenario, "node1", "INSERT INTO written VALUES (2)")
+    check_rows(scenario, "1 2")
+    scenario.lab.power_off("node3")
+    restore = ("postgresql", "restore", "db", "--to-time", time, "--node", "node2", "--timeout", "2min")
+    print(run_long(scenario.lab, "postgresql", "backup", "db"))  # it also archives the second row
+    print(run_long(scenario.lab, *restore, "--yes", "--reason", "row 2 is wrong"))
+    assert (owner(scenario), sql(scenario, "node2", ROWS)) == ("node2", "1")
+    sql(scenario, "node2", "INSERT INTO written VALUES (3)")
+    scenario.lab.power_on("node3")
+    check_rows(scenario, "1 3", backups=3)
+    print(scenario.cli(1, "postgresql", "backups", "db"))
+    assert "row 2 is wrong" in scenario.cli(1, "history", "list")
+    scenario.cli(1, "group", "move", "db", "--to", "node3", *WAIT)
+    check_rows(scenario, "1 3")
+
+
+def test_older_copy_in_the_data_folder_stays_if_a_person_adopts_it(scenario: Scenario) -> None:
+    node = owner(scenario)
+    rows = sql(scenario, node, ROWS)
+    scenario.cli(1, "group", "stop", "db", *WAIT)
+    shell(scenario, node, f"cp -a {DATA} {PARENT}/cold")
+    scenario.cli(1, "group", "start", "db", *WAIT)
+    sql(scenario, node, "INSERT INTO written VALUES (4)")
+    with pytest.raises(LabError, match="is not stopped"):
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--yes")
+    scenario.cli(1, "group", "stop", "db", *WAIT)
+    shell(scenario, node, f"mv {DATA} {PARENT}/newer && mv {PARENT}/cold {DATA}")
+    with pytest.raises(LabError, match="has no database"):
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--folder", f"{DATA}.wrong", "--yes")
+    scenario.cli(1, "replica", "adopt", "db", "--node", node, "--yes")
+    scenario.cli(1, "group", "start", "db", *WAIT)
+    check_rows(scenario, rows)
+
+
+def test_backup_is_restored_when_no_node_has_the_data(scenario: Scenario) -> None:
+    rows = sql(scenario, owner(scenario), ROWS)
+    run_long(scenario.lab, "postgresql", "backup", "db")
+    scenario.cli(1, "group", "stop", "db", *WAIT)
+    for node in NODES:
+        shell(scenario, node, f"mv {DATA} {PARENT}/lost")
+        scenario.lab.kill(node, ["host"])
+    scenario.cli(1, "group", "start", "db")
+    proposed = "quorate postgresql restore 'db'"
+    scenario.until("a restore is proposed", lambda: proposed in str(scenario.ask("explain", "group", "db")), 120)
+    run_long(scenario.lab, "postgresql", "restore", "db", "--yes", "--timeout", "2min")
+    check_rows(scenario, rows)
+
+
+def test_major_upgrade_of_the_manual_works_and_so_does_the_way_back(scenario: Scenario) -> None:
+    node, old, new = owner(scenario), programs_of("15"), programs_of("17")
+    rows = sql(scenario, node, ROWS)
+    check_rows(scenario, rows)
+    prepare, upgrade = (
+        script.replace("/usr/lib/postgresql/17/bin", str(new)).replace("/var/lib/postgresql/quorate", DATA)
+        for script in re.findall(r"```sh\n# as postgres.*?\n(.*?)```", PAGE.read_text(), re.DOTALL)[:2]
+    )
+    shell(scenario, node, as_postgres(prepare))
+    scenario.cli(1, "group", "stop", "db", *WAIT)
+    shell(scenario, node, as_postgres(upgrade))
+    for programs, version in ((new, "17"), (old, "15")):
+        newest = f"ls -d {DATA}.new || ls -vd {DATA}.replaced-* | tail -n 1"
+        scenario.cli(1, "resource", "set", "db/server", f"program_folder={programs}")
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--folder", shell(scenario, node, newest), "--yes")
+        scenario.cli(1, "group", "start", "db", *WAIT)
+        check_rows(scenario, rows)
+        assert {sql(scenario, one, "SHOW server_version")[:2] for one in NODES} == {version}
+        print(run_long(scenario.lab, "postgresql", "backup", "db"))
+        sql(scenario, node, "INSERT INTO written VALUES (5)")
+        check_rows(scenario, f"{rows} 5")
+        scenario.cli(1, "group", "stop", "db", *WAIT)
+    scenario.cli(1, "group", "start", "db", *WAIT)

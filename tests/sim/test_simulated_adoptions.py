@@ -1,0 +1,39 @@
+"""Simulated replicas whose data are replaced by a decision: no older copy returns, and every rule is needed."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+from in_soak import SEED
+from simulator.replication.adoption import AdoptingDatabase, BrokenAdoption
+from simulator.replication.rules import Broke
+
+CAUGHT_WITHIN = 3000
+NOTICED_BY: dict[BrokenAdoption, int] = {}
+"""Seeds that showed the fault before. They run first; if they do not show it any more, all seeds run."""
+
+
+@pytest.mark.parametrize("count", [40, pytest.param(2000, marks=pytest.mark.soak)])
+def test_replicas_go_on_with_the_adopted_data_and_lose_no_later_change(count: int) -> None:
+    counts = Counter[str]()
+    for seed in range(SEED, SEED + count):
+        database = AdoptingDatabase(seed)
+        try:
+            database.run()
+        except Broke as broke:
+            pytest.fail(f"seed {seed}: {broke}")
+        counts.update(database.counts)
+    assert all(counts[what] >= count // 5 for what in ("adopted", "decided without a node", "got a new copy")), counts
+
+
+@pytest.mark.parametrize("fault", BrokenAdoption, ids=lambda fault: fault.name.lower())
+def test_simulation_notices_each_rule_of_an_adoption_that_is_left_out(fault: BrokenAdoption) -> None:
+    for seed in (NOTICED_BY.get(fault, 0), *range(CAUGHT_WITHIN)):
+        try:
+            AdoptingDatabase(seed, fault).run()
+        except Broke as broke:
+            print(fault, seed, broke)
+            AdoptingDatabase(seed).run()  # with all rules, the same seed finds no fault
+            return
+    pytest.fail(f"{CAUGHT_WITHIN} seeds have not noticed: {fault.value}")
