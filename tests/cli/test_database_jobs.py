@@ -45,17 +45,35 @@ def test_backup_asks_for_the_same_job_until_it_is_done(line: CommandLine) -> Non
 
 
 def test_restore_replaces_nothing_before_it_is_confirmed(line: CommandLine) -> None:
-    answer(line, RESTORED, RESTORED, RESTORED)
+    answer(line, DatabaseJob(is_done=True, backups=(BACKUP,)), RESTORED, RESTORED, RESTORED)
     restore = ("postgresql", "restore", "db", "--to-time", "2027-01-15 09:00:00+01:00")
-    assert "quorate replica adopt db --node node1 --folder /d.restored-1" in line.run(*restore, "--preview")
-    assert msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest).target.time_s == 1.8e9
+    revision = line.world.engine.engine.revision
+    assert "would restore backup 20261220F" in line.run(*restore, "--preview")
+    planned = msgspec.convert(line.world.controlled[0][2], DatabaseJobRequest)
+    assert (planned.action, planned.target.time_s) == ("plan", 1.8e9)
+    assert "into /d.restored-1" in line.run(*restore, "--folder-only")
     assert "question_not_answered" in line.run(*restore, status=2)
-    assert "give a date and a time" in line.run("postgresql", "restore", "db", "--to-time", "noon", status=2)
-    assert not line.world.view.replication
+    assert "give a date and a time" in line.run("postgresql", "restore", "db", "--to-time", "", status=2)
+    assert line.world.engine.engine.revision == revision
     line.run(*restore, "--yes", "--timeout", "10ms", status=3)
     (known,) = line.world.view.replication.values()
     assert known.record.adoption is not None
     assert known.record.adoption.folder == "/d.restored-1"
+
+
+def test_restore_does_not_begin_if_the_group_could_not_start_with_its_data(line: CommandLine) -> None:
+    line.run("node", "pause", "node2")
+    assert "node2 is paused" in line.run("postgresql", "restore", "db", "--node", "node2", "--yes", status=2)
+    assert not line.world.controlled
+
+
+def test_restore_that_cannot_stop_the_group_names_the_remaining_commands(line: CommandLine) -> None:
+    line.run("group", "start", "db")
+    line.do(line.world.report_desired_states("db"))
+    answer(line, RESTORED)
+    told = line.run("postgresql", "restore", "db", "--yes", "--timeout", "10ms", status=2)
+    assert "quorate replica adopt db --node node1 --folder /d.restored-1, then quorate group start db" in told
+    assert not line.world.view.replication
 
 
 def test_adoption_is_recorded_only_if_the_node_has_found_the_data(line: CommandLine) -> None:

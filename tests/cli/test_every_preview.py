@@ -26,7 +26,7 @@ OTHERWISE = {
     "witness join", "witness leave", "witness list", "witness serve",
     "cluster restore",  # has a preview of its own: what would be added, changed and removed
     "node fence",  # shows the forecast for the loss of the node
-    "replica rebuild", "replica restart",  # need a database, and have tests of their own
+    "postgresql restore", "replica adopt", "replica rebuild", "replica restart",  # need a database; tested elsewhere
     "token create",  # only creates a token
 }  # fmt: skip
 """Commands that need no such preview. Most of them create a cluster, or concern only this machine."""

@@ -90,7 +90,7 @@ QUERIES: Final = {
 ELSEWHERE: Final = {
     *("cluster backup", "cluster restore", "cluster upgrade", "diff", "events", "export", "fault-domain export"),
     *("group dependencies", "resource dependencies", "history diff", "history show", "support-bundle"),
-    *("token create", "user certificate", "validate", "replica list"),
+    *("token create", "user certificate", "validate", "replica list", "postgresql backup", "postgresql backups"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""
 

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 import msgspec
 import pytest
@@ -128,8 +129,8 @@ class Node:
         log = read_log(("7", "2", str(5 * MIB), str(MIB), "1\t0/300028\n", "000000020000000000000004"))
         await Keeper(self.context, self.backups._repository, self.backups.other_data).work(log)
 
-    async def restore(self, name: str, target: RestoreTarget) -> DatabaseJob:
-        request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action="restore", target=target))
+    async def restore(self, name: str, target: RestoreTarget, action: Any = "restore") -> DatabaseJob:
+        request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target))
         await self.backups.job(request)
         await asyncio.gather(*self.backups._tasks)
         return msgspec.convert(await self.backups.job(request), DatabaseJob)
@@ -213,6 +214,28 @@ async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_former_dat
         assert await data.put_in_place(node.settings, Adoption(4, str(other), ("7",), 1)) == 2
         assert node.other_folders() == ["data.replaced-4"]
     assert not await data.is_given_up(node.settings, ("7",))
+
+
+async def test_restore_that_would_fill_the_disk_is_refused_and_a_plan_makes_no_folder(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.prepare(info=info(("full", 1, 1, 10)))
+    assert [one.name for one in (await node.restore("a", RestoreTarget(), "plan")).backups] == ["full1"]
+    node.prepare(info=info(("full", 1, 1, 10)).replace('"size": 1', f'"size": {1 << 60}'))
+    with pytest.raises(ResourceFailed, match="a second copy of the database needs"):
+        await node.restore("b", RestoreTarget())
+    assert not node.other_folders()
+
+
+async def test_unfinished_restore_is_deleted_without_the_tablespaces_of_other_data(tmp_path: Path) -> None:
+    node, unfinished = Node(tmp_path), tmp_path / "data.restored-a"
+    own, used = tmp_path / "space/restored-a", tmp_path / "space/restored-0"
+    for folder in (own, used, unfinished / "pg_tblspc", tmp_path / "data.restored-c"):
+        (folder / "PG_15_1").mkdir(parents=True)
+    (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{own}\0{used}")
+    node.prepare(info=info())
+    with pytest.raises(ResourceFailed, match="has no backup"):
+        await node.restore("b", RestoreTarget())
+    assert (node.other_folders(), list(used.parent.glob("*/*"))) == (["data.restored-c"], [used / "PG_15_1"])
 
 
 @pytest.mark.parametrize(

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import time
-from typing import Final
+from typing import Final, NoReturn
 
 from quorate.cli.questions import ask
-from quorate.cli.session import Session
+from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import say
-from quorate.model.problems import Refused, error
+from quorate.model.problems import Refused, error, warning
 from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest
+from quorate.schema.groups import AdoptionRequest
 from quorate.schema.objects import GroupView
 
 LONGEST_PAUSE_S: Final = 2.0
+NOT_ADOPTED: Final = "the data were not adopted; `quorate status` says why"
 
 
 def owner_of(session: Session, group: str) -> str:
@@ -35,3 +37,28 @@ def confirm_adoption(group: str, node: str, folder: str) -> None:
     say(f"The data in {folder} on {node} will replace the data of group {group} on all nodes.", err=True)
     if ask("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
+
+
+def require_adoptable(session: Session, group: str, node: str) -> None:
+    """Raise Refused if the data of this node could not be adopted even after the group has stopped."""
+    try:
+        session.change("POST", "groups", group, "adopt", body=AdoptionRequest(node=node), preview=True)
+    except Refused as refusal:
+        if lasting := [problem for problem in refusal.problems if problem.code != "adoption_while_running"]:
+            raise Refused(lasting) from None
+
+
+def use_restored(session: Session, group: str, node: str, folder: str, steps: str) -> NoReturn:
+    """Stop the group, and start it with the data in the folder. If that is cut short, name the `steps` that do it."""
+    require_adoptable(session, group, node)  # the restore can have taken hours
+    session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, folder=folder)
+    try:
+        session.change("POST", "groups", group, "stop")  # the adoption is refused if that has not worked
+        changed = session.change("POST", "groups", group, "adopt", body=body)
+        if changed.outcome == "failed":
+            session.finish(changed, "", failed=NOT_ADOPTED)
+        changed = session.change("POST", "groups", group, "start")  # the group waits for an adoption that goes on
+    except BaseException:
+        print_problem(warning("restore_not_finished", group=group, steps=steps))
+        raise
+    session.finish(changed, "online with the restored data")

@@ -22,9 +22,10 @@ from quorate.cli.session import Session, changes, not_empty
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @changes
 def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> None:
-    r"""Go on with the data on one node, after a restore or a major upgrade.
+    r"""Go on with the data on one node.
 
-    The group must be stopped. When it starts again, all other replicas get a new copy, also if they have newer data.
+    Use this after a restore with another tool, or after a major upgrade. The group must be stopped. When it starts
+    again, all other replicas get a new copy, also if they have newer data.
     With --folder, the node keeps its present data in a folder whose name ends with `.replaced-` and a number.
 
     The command always waits until the node has adopted the data, even without --wait. Only PostgreSQL can do this.
@@ -34,7 +35,7 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
       quorate replica adopt db --node n1 --reason "restored with Barman"
       quorate replica adopt db --node n1 --folder /var/lib/postgresql/quorate.new
     """
-    from quorate.cli.database_jobs import confirm_adoption, run_job
+    from quorate.cli.database_jobs import NOT_ADOPTED, confirm_adoption, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.schema.groups import AdoptionRequest
 
@@ -47,7 +48,4 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
     if not yes and found is not None:
         confirm_adoption(group, node, found.folder)
     session.wait_s = session.timeout_s
-    session.finish(session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=FAILED)
-
-
-FAILED = "the data were not adopted; `quorate status` says why"
+    session.finish(session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=NOT_ADOPTED)

@@ -72,12 +72,12 @@ def _time_text(time_s: float) -> str:
     return datetime.fromtimestamp(time_s).astimezone().isoformat(" ", "seconds")
 
 
-def _read_time(_context: click.Context, _parameter: click.Parameter, text: str | None) -> float:
+def _read_time(text: str) -> float:
     try:
-        time_s = datetime.fromisoformat(text).timestamp() if text is not None else 0.0
+        time_s = datetime.fromisoformat(text).timestamp()
     except (ValueError, OverflowError):
-        time_s = -1.0
-    if text is not None and time_s <= 0:
+        time_s = 0.0
+    if time_s <= 0:
         raise click.BadParameter("give a date and a time, such as '2026-12-24 18:30:00+01:00'")
     return time_s
 
@@ -87,7 +87,7 @@ def _read_time(_context: click.Context, _parameter: click.Parameter, text: str |
 @click.option(
     "--to-time",
     "time_s",
-    callback=_read_time,
+    type=_read_time,
     metavar="TIME",
     help="Restore the commits up to this time, such as '2026-12-24 18:30:00'. Default zone: that of this machine.",
 )
@@ -116,52 +116,67 @@ def _read_time(_context: click.Context, _parameter: click.Parameter, text: str |
 @click.option(
     "--node", default="", callback=not_empty, metavar="NODE", help="Restore on this node. Default: the group's owner."
 )
+@click.option("--folder-only", is_flag=True, help="Only make the new folder. The database keeps its data.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @changes
 def restore(
-    session: Session, group: str, time_s: float, name: str, first: str, timeline: int | None, node: str, yes: bool
+    session: Session,
+    group: str,
+    *,
+    time_s: float | None,
+    name: str,
+    first: str,
+    timeline: int | None,
+    node: str,
+    folder_only: bool,
+    yes: bool,
 ) -> None:
-    r"""Restore a database to a point in time, or to the end of its archive.
+    r"""Restore a database to a point in time.
 
     One node restores into a new folder, while the database keeps running. Then the command asks you, stops the group,
     and starts it with the restored data. This node keeps its present data, and all other replicas get a new copy.
 
-    With --preview, the command only makes the new folder. The command always waits, even without --wait.
+    Without a target, it restores the whole archive. The command always waits, even without --wait.
 
     \b
     Example:
       quorate postgresql restore db --to-time '2026-12-24 18:30:00' --reason "orders were deleted"
     """
-    from quorate.cli.commands.adopt import FAILED
-    from quorate.cli.database_jobs import confirm_adoption, owner_of, run_job
+    from quorate.cli.database_jobs import confirm_adoption, owner_of, require_adoptable, run_job, use_restored
     from quorate.cli.session import refuse_options
     from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
-    from quorate.schema.groups import AdoptionRequest
 
     if time_s:
         refuse_options("with --to-time", "name")
-    target = RestoreTarget(time_s=time_s, name=name, backup=first, timeline=timeline or 0)
+    target = RestoreTarget(time_s=time_s or 0.0, name=name, backup=first, timeline=timeline or 0)
     node = node or owner_of(session, group)
-    job = run_job(
-        session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="restore", target=target)
+    if not folder_only:
+        require_adoptable(session, group, node)
+    request = DatabaseJobRequest(
+        group=group, id=secrets.token_hex(4), action="plan" if session.preview else "restore", target=target
     )
-    assert job.found is not None
-    found = job.found
+    job = run_job(session, node, request)
+    if session.as_json and (session.preview or folder_only):
+        return session.print_json(job)
+    if (found := job.found) is None:
+        say(f"{node} would restore backup {job.backups[0].name} and its archive into a new folder.")
+        return None if folder_only else say(f"Group {group} would then stop, and start on {node} with these data.")
     if not session.as_json:
         say(f"{node} has restored backup {found.backup} and its archive into {found.folder}")
         for words, commit_s in (("last commit", found.last_commit_s), ("first dropped commit", found.next_commit_s)):
             if commit_s:
                 say(f"The {words} is from {_time_text(commit_s)}.")
-        if session.preview or not yes:
-            words = shlex.join(("quorate", "replica", "adopt", group, "--node", node, "--folder", found.folder))
-            say(f"To use these data later, stop the group and run: {words}")
-    if session.preview:
-        return session.print_json(job) if session.as_json else None
-    if not yes:
-        confirm_adoption(group, node, found.folder)
-    session.wait_s = session.timeout_s
-    session.change("POST", "groups", group, "stop")  # the adoption is refused if that has not worked
-    changed = session.change("POST", "groups", group, "adopt", body=AdoptionRequest(node=node, folder=found.folder))
-    if changed.outcome != "done":
-        session.finish(changed, "data adopted", failed=FAILED)
-    session.finish(session.change("POST", "groups", group, "start"), "online with the restored data")
+    steps = ", then ".join(
+        shlex.join(("quorate", *words))
+        for words in (
+            ("group", "stop", group, "--wait"),
+            ("replica", "adopt", group, "--node", node, "--folder", found.folder),
+            ("group", "start", group),
+        )
+    )
+    if folder_only or not yes:
+        say(f"To use these data later, run: {steps}", err=True)
+    if not folder_only:
+        if not yes:
+            confirm_adoption(group, node, found.folder)
+        use_restored(session, group, node, found.folder, steps)

@@ -12,15 +12,17 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.membership.versions import functional_level
-from quorate.core.placement.replicas import possible_nodes
-from quorate.core.reasons import node_name
+from quorate.core.placement.filters import demands, rule_against
+from quorate.core.placement.state import PlacementState, node_obstacle
+from quorate.core.reasons import in_words, node_name
 from quorate.core.replication.adoption import with_adoption
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import guard
 from quorate.model.resources.database_jobs import DATABASE_TYPE
 from quorate.model.resources.replication import Adoption, ReplicationRecord
-from quorate.model.resources.workload import ResourceSpec, wants_online
+from quorate.model.resources.workload import Reason, ResourceSpec, wants_online
 from quorate.schema.groups import AdoptionRequest
 
 ADOPTION_LEVEL: Final = 3
@@ -44,8 +46,9 @@ def adopt_data(
     group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
     if node is not None and node.node not in view.authority.up():
         problems.append(error("node_down", where="node", node=node.name))
-    if node is not None and node.node not in possible_nodes(view, spec):
-        problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name))
+    elif node is not None and (against := _obstacle(view, spec, node.node, change_context.at_s)) is not None:
+        why = in_words(view, against)
+        problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name, why=why))
     if not _is_stopped(view, group.id):
         problems.append(error("adoption_while_running", where="group", group=group.name))
     if functional_level(view) < ADOPTION_LEVEL:
@@ -68,6 +71,18 @@ def adopt_data(
     change = Change(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
     source = f" in {request.folder}" if request.folder else ""
     return audited(change, change_context, "adopt", "group", f"the data{source} on {node.name} replace all others")
+
+
+def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> Reason | None:
+    """Return why the group could not start on a node that has its only data."""
+    group, now = view.groups[spec.group].record, assignment_of(view, spec.group)
+    if now is not None and now.owner == node:
+        return None
+    if group.locked_from_moving:
+        return Reason(code="locked_from_moving")
+    state = PlacementState(view, wall_s)
+    asked = replace(demands(state, group, runs=True, room=False), replicated=False)
+    return node_obstacle(view, node, wall_s) or rule_against(state, group, node, asked)
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:

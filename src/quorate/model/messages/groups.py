@@ -235,9 +235,9 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "adoption_on_other_node": Message(
-        "{node!n} is no possible owner of the database of group {group}",
+        "group {group} could not start on {node!n}: {why}",
         cause="The node with the adopted data becomes the primary.",
-        remedy="put the data on a possible owner; `quorate group show {group!q}` lists the replicas",
+        remedy="remove this obstacle, or use another node",
     ),
     "adoption_needs_level": Message(
         "data can be adopted only at functional level {level} or higher",
@@ -249,6 +249,11 @@ PROBLEMS: Final[Messages] = {
         "the answer was not the name of group {group}, so no data were replaced",
         cause="The command asks before it replaces data.",
         remedy="run the command again, and type the name; or add `--yes`",
+    ),
+    "restore_not_finished": Message(
+        "the restore is not finished, and group {group} may be stopped",
+        cause="The command has ended after it began to stop the group. No data were deleted.",
+        remedy="see `quorate status`; to finish the restore, run what is left of: {steps}",
     ),
     "database_job_failed": Message(
         "on {node!n}: {why}",

@@ -31,11 +31,11 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     group: str
     id: str
     """A random word that the client chooses for the job."""
-    action: Literal["list", "backup", "restore", "inspect"]
+    action: Literal["list", "backup", "plan", "restore", "inspect"]
     is_full: bool = False
     """For `backup`: copy all files, also those that an earlier backup has."""
     target: RestoreTarget = RestoreTarget()
-    """For `restore`, which makes a new folder and changes no other."""
+    """For `restore`, which makes a new folder and changes no other. `plan` only checks it, and names its backup."""
     folder: str = ""
     """For `inspect`, which checks if the data in this folder can be adopted. Empty: the data folder."""
 
@@ -72,6 +72,6 @@ class DatabaseJob(Value, frozen=True, kw_only=True):
     is_done: bool = False
     progress: str = ""
     backups: tuple[DatabaseBackup, ...] = ()
-    """The result of `list` and `backup`, the oldest first."""
+    """The result of `list`, `backup` and `plan`, the oldest first."""
     found: FoundData | None = None
     """The result of `restore` and `inspect`."""

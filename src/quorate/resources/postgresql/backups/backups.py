@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest
+from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.job_schedule import schedule_problem
 from quorate.resources.long_steps import wait_with_progress
@@ -181,6 +181,8 @@ class Backups:
         if request.action == "restore":
             await _cancel(*self._tasks_of("restore"))
             return self._restore(request)
+        if request.action == "plan":
+            return self._plan(request.target)
         return self._list() if request.action == "list" else self._inspect(request.folder)
 
     async def _finish(self, name: str, work: Coroutine[object, object, DatabaseJob]) -> None:
@@ -196,6 +198,10 @@ class Backups:
 
     async def _list(self) -> DatabaseJob:
         return DatabaseJob(backups=tuple(one.shown for one in (await self._repository.catalog()).backups))
+
+    async def _plan(self, target: RestoreTarget) -> DatabaseJob:
+        backup, _ = await self._restores.plan(await self._repository.catalog(), target)
+        return DatabaseJob(backups=(backup.shown,))
 
     async def _inspect(self, folder: str) -> DatabaseJob:
         return DatabaseJob(found=await self.other_data.inspect(self._settings(), folder))

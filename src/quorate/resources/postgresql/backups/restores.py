@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shutil
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -13,6 +14,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from quorate.files.paths import locate_file
+from quorate.model.amounts import size_text
 from quorate.model.base import encode
 from quorate.model.resources.database_jobs import FoundData, RestoreTarget
 from quorate.resources.postgresql.backups.catalog import Backup, Catalog, Database, History
@@ -37,13 +39,19 @@ class Restores:
     def __init__(self, repository: Repository, folders: Folders, other: OtherData) -> None:
         self._repository, self._folders, self._other = repository, folders, other
 
+    async def plan(self, catalog: Catalog, target: RestoreTarget) -> tuple[Backup, int]:
+        """Return the backup and the timeline for a restore that cannot harm the present data. Change nothing."""
+        backup, timeline = await self._choose(catalog, target)
+        (backup,) = (await self._repository.catalog(backup.shown.name)).backups
+        await self._other.on_disk(lambda: _require_tablespaces(self._repository.settings, backup))
+        await self._other.on_disk(lambda: _require_room(self._repository.settings, backup))
+        return backup, timeline
+
     async def beside_data(self, job: str, target: RestoreTarget, say: Callable[[str], None]) -> FoundData:
         """Restore into new folders. Only one such restore may run at a time."""
         settings, catalog = self._repository.settings, await self._repository.catalog()
-        backup, timeline = await self._choose(catalog, target)
-        (backup,) = (await self._repository.catalog(backup.shown.name)).backups
         await self._drop_unfinished(settings)
-        await self._other.on_disk(lambda: _require_tablespaces(settings, backup))
+        backup, timeline = await self.plan(catalog, target)
         there = _beside(settings, job)
         tablespaces = {
             number: f"{re.sub(f'/{RESTORED}[^/]*$', '', folder)}/{RESTORED}{job}"
@@ -125,9 +133,10 @@ class Restores:
         data = Path(settings.data_folder)
         begin = f"{data.name}.{RESTORED}"
         for note in await self._other.on_disk(lambda: list(data.parent.glob(f"{begin}*{INCOMPLETE}"))):
-            there = _beside(settings, note.name.removeprefix(begin).removesuffix(INCOMPLETE))
+            job = note.name.removeprefix(begin).removesuffix(INCOMPLETE)
+            there = _beside(settings, job)
             # The log can have linked a tablespace that another folder uses.
-            folders = [folder for folder in await self._folders.begin_copy(there) if RESTORED in Path(folder).name]
+            folders = [folder for folder in await self._folders.begin_copy(there) if folder.endswith(RESTORED + job)]
             await self._repository.shell(EMPTY, *folders, limit_ms=LONG_LIMIT_MS)
             await self._other.on_disk(partial(_remove_empty, folders))
             await self._folders.end_copy(there)
@@ -142,6 +151,18 @@ def _remove_empty(folders: list[str]) -> None:
     for folder in folders:
         with contextlib.suppress(FileNotFoundError), locate_file(folder, follow=False) as place:
             os.rmdir(place.name, dir_fd=place.folder)
+
+
+def _require_room(settings: Settings, backup: Backup) -> None:
+    """Refuse a restore that would fill the disks of the replica. A primary would then have to leave this node."""
+    places = (Path(folder) for folder in (settings.data_folder, *backup.tablespaces.values()))
+    present = (next(one for one in (place, *place.parents) if one.exists()) for place in places)
+    free = sum({one.stat().st_dev: shutil.disk_usage(one).free for one in present}.values())
+    if free < (needed := backup.shown.size_bytes * 11 // 10):
+        raise ResourceFailed(
+            f"a second copy of the database needs {size_text(needed)}, but only {size_text(free)} are free; "
+            "make room, or restore on another node"
+        )
 
 
 def _require_tablespaces(settings: Settings, backup: Backup) -> None:
