@@ -9,9 +9,7 @@ from in_soak import SEED
 from simulator.replication.adoption import AdoptingDatabase, BrokenAdoption
 from simulator.replication.rules import Broke
 
-CAUGHT_WITHIN = 3000
-NOTICED_BY: dict[BrokenAdoption, int] = {}
-"""Seeds that showed the fault before. They run first; if they do not show it any more, all seeds run."""
+CAUGHT_WITHIN = 300
 
 
 @pytest.mark.parametrize("count", [40, pytest.param(2000, marks=pytest.mark.soak)])
@@ -29,11 +27,10 @@ def test_replicas_go_on_with_the_adopted_data_and_lose_no_later_change(count: in
 
 @pytest.mark.parametrize("fault", BrokenAdoption, ids=lambda fault: fault.name.lower())
 def test_simulation_notices_each_rule_of_an_adoption_that_is_left_out(fault: BrokenAdoption) -> None:
-    for seed in (NOTICED_BY.get(fault, 0), *range(CAUGHT_WITHIN)):
+    for seed in range(CAUGHT_WITHIN):
         try:
             AdoptingDatabase(seed, fault).run()
-        except Broke as broke:
-            print(fault, seed, broke)
+        except Broke:
             AdoptingDatabase(seed).run()  # with all rules, the same seed finds no fault
             return
     pytest.fail(f"{CAUGHT_WITHIN} seeds have not noticed: {fault.value}")

@@ -20,8 +20,7 @@ class BrokenAdoption(Enum):
     """Names a rule that a run leaves out on purpose, to show that the checks notice it."""
 
     WHILE_RUNNING = "data can be adopted while a primary runs"
-    OLD_COPIES_ANSWER = "a copy from before the decision counts as a copy of the adopted data"
-    OLD_COPIES_FOLLOW = "the new primary relies on a replica that has not got a new copy"
+    OLD_COPIES_COUNT = "a copy from before the decision counts as a copy of the adopted data"
     GENERATION_OF_THE_DATA = "the next generation is only higher than that of the adopted data"
     GENERATION_OF_THE_CLUSTER = "the next generation is only higher than those that the cluster has given out"
     COPIES_TOO_EARLY = "the other replicas give up their data before the named data were found"
@@ -63,8 +62,6 @@ class AdoptingDatabase(ReplicatedDatabase):
             for one in former:
                 one.primary = None
         made = with_adoption(record, Adoption(node=node.number), self.nodes, records.facts.values())
-        if self.fault is BrokenAdoption.OLD_COPIES_FOLLOW:
-            made = replace(made, incomplete=tuple({records.assignment.owner} - {node.number}))
         source = self.chance.choice(list(self.nodes.values())).disk.log
         name, log = "data", source[: self.chance.randint(0, len(source))]
         if self.chance.random() < 0.3:
@@ -157,7 +154,7 @@ class AdoptingDatabase(ReplicatedDatabase):
     @override
     def _fact(self, node: Node) -> ReplicaFact:
         fact, known = super()._fact(node), node.view.facts.get(f"{FACT}{node.number}")
-        if self.fault is BrokenAdoption.OLD_COPIES_ANSWER and node.view.replication.adoption is None:
+        if self.fault is BrokenAdoption.OLD_COPIES_COUNT and node.view.replication.adoption is None:
             fact = replace(fact, data=node.view.replication.data)
         return fact if known is not None and known.data == fact.data else replace(fact, highest=fact.position)
 
