@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import json
 import random
-import re
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 from real_nodes.made_labs import namespaced, run_long
+from real_nodes.postgresql_backups import upgrade_scripts
 from servers.postgresql_programs import programs_of
 
 from quorate.lab import backends
@@ -19,7 +18,6 @@ from quorate.lab.type_check.replicas import ReplicaTrial
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(900)]
 
-PAGE = Path(__file__).parents[2] / "docs/howto/postgresql-upgrade.md"
 PARENT = "/var/lib/quorate/database"
 DATA = f"{PARENT}/data"
 NODES = ("node1", "node2", "node3")
@@ -32,10 +30,6 @@ def shell(scenario: Scenario, node: str, script: str) -> str:
     end = backends.run(lab.backend, lab.machine(node), ("bash", "-ec", script), limit_s=300, capture=True)
     assert end.returncode == 0, end.stdout + end.stderr
     return end.stdout.strip()
-
-
-def as_postgres(script: str) -> str:
-    return f"cd {PARENT}; setpriv --reuid postgres --regid postgres --clear-groups bash -e <<'END'\n{script}\nEND"
 
 
 def sql(scenario: Scenario, node: str, statement: str) -> str:
@@ -78,6 +72,8 @@ def test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data(scenar
     scenario.lab.power_off("node3")
     restore = ("postgresql", "restore", "db", "--to-time", time, "--node", "node2", "--timeout", "2min")
     print(run_long(scenario.lab, "postgresql", "backup", "db"))  # it also archives the second row
+    assert "would restore backup" in scenario.cli(1, *restore, "--preview")
+    assert shell(scenario, "node2", f"ls {PARENT}") == "data"
     print(run_long(scenario.lab, *restore, "--yes", "--reason", "row 2 is wrong"))
     assert (owner(scenario), sql(scenario, "node2", ROWS)) == ("node2", "1")
     sql(scenario, "node2", "INSERT INTO written VALUES (3)")
@@ -125,13 +121,10 @@ def test_major_upgrade_of_the_manual_works_and_so_does_the_way_back(scenario: Sc
     node, old, new = owner(scenario), programs_of("15"), programs_of("17")
     rows = sql(scenario, node, ROWS)
     check_rows(scenario, rows)
-    prepare, upgrade = (
-        script.replace("/usr/lib/postgresql/17/bin", str(new)).replace("/var/lib/postgresql/quorate", DATA)
-        for script in re.findall(r"```sh\n# as postgres.*?\n(.*?)```", PAGE.read_text(), re.DOTALL)[:2]
-    )
-    shell(scenario, node, as_postgres(prepare))
+    prepare, upgrade = upgrade_scripts(old, new, DATA)
+    shell(scenario, node, prepare)
     scenario.cli(1, "group", "stop", "db", *WAIT)
-    shell(scenario, node, as_postgres(upgrade))
+    shell(scenario, node, upgrade)
     for programs, version in ((new, "17"), (old, "15")):
         newest = f"ls -d {DATA}.new || ls -vd {DATA}.replaced-* | tail -n 1"
         scenario.cli(1, "resource", "set", "db/server", f"program_folder={programs}")

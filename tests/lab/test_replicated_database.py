@@ -11,10 +11,12 @@ from pathlib import Path
 import pytest
 from promises import check_nothing_lost
 from real_nodes.made_labs import namespaced
+from real_nodes.postgresql_backups import upgrade_scripts
 from real_nodes.process_watch import can_run
 from real_nodes.shared_clusters import SHARED
 from real_nodes.silences import frozen_by_a_silence
 from real_nodes.under_watch import Cluster
+from servers.postgresql_programs import PROGRAMS
 
 from quorate.lab import backends
 from quorate.lab.plan import LabError
@@ -294,6 +296,25 @@ def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: 
         assert answer_of(scenario, node, "SHOW max_connections") == "50\n"
     local = "cd /; setpriv --reuid postgres --regid postgres --clear-groups psql -XAtc 'SELECT 1'"
     assert shell_on(scenario, 1, local) == "1\n"
+
+
+def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scenario) -> None:
+    """`pg_upgrade` also works within one version. The soak goes from 15 to 17."""
+    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial.wait_for_replicas()
+    node, question = str(primary_of(scenario)), "SELECT system_identifier FROM pg_control_system(), kept"
+    answer_of(scenario, node, "CREATE TABLE kept AS SELECT 1")
+    before = answer_of(scenario, node, question)
+    scenario.cli(1, "group", "stop", "db", "--wait")
+    for script in upgrade_scripts(PROGRAMS, PROGRAMS, f"{DISK}/data"):
+        shell_on(scenario, node, script)
+    for folder in ("new", "replaced-1"):
+        scenario.cli(1, "group", "stop", "db", "--wait")
+        scenario.cli(1, "replica", "adopt", "db", "--node", node, "--folder", f"{DISK}/data.{folder}", "--yes")
+        scenario.cli(1, "group", "start", "db", "--wait")
+        trial.wait_for_replicas()
+        (identity,) = {answer_of(scenario, one, question) for one in ("node1", "node2", "node3")}
+        assert (identity.strip().isdigit(), identity == before) == (True, folder != "new")
 
 
 @pytest.mark.soak

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import re
 import shutil
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,7 @@ from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed
 
 _NUMBERS = itertools.count(1)
+UPGRADE_PAGE = Path(__file__).parents[3] / "docs/howto/postgresql-upgrade.md"
 
 
 def use_repository(replicas: Replicas, *options: str, **properties: PropertyValue) -> Path:
@@ -100,3 +102,15 @@ async def copy_adopted(replicas: Replicas, node: int, primary: int, *given_up: s
 
 async def identity_of(node: int) -> str:
     return (await ask(node, "SELECT system_identifier FROM pg_control_system()")).strip()
+
+
+def upgrade_scripts(old: Path, new: Path, data: str) -> tuple[str, str]:
+    """Return scripts for root with the commands of the manual: one prepares a major upgrade, and one makes it."""
+    begin = f"install -d -m 700 -o postgres {data}.new {data}-work; cd {data}-work"
+    user = "setpriv --reuid postgres --regid postgres --clear-groups"
+    paths = {"/usr/lib/postgresql/15/bin": old, "/usr/lib/postgresql/17/bin": new, "/var/lib/postgresql/quorate": data}
+    prepare, upgrade = (
+        f"{begin}; {user} " + re.sub("|".join(paths), lambda found: str(paths[found[0]]), command)
+        for command in re.findall(r"```sh\n# as postgres.*\n(.*)\n```", UPGRADE_PAGE.read_text())
+    )
+    return prepare, upgrade
