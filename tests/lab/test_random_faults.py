@@ -25,6 +25,7 @@ from pathlib import Path
 import pytest
 from promises import check_nothing_lost, check_one_owner
 from real_nodes.made_labs import node_states, quorate_output, run_long, sync_disk, voters_up, with_systemd
+from real_nodes.postgresql_backups import backup_after_gaps
 from real_nodes.process_watch import ProcessWatch
 from real_nodes.under_watch import until
 from servers.postgresql_programs import PROGRAMS, programs_of
@@ -333,7 +334,8 @@ def watched(lab: Lab, group: Group) -> Iterator[None]:
 def check_restore(lab: Lab, group: Group, backup: str) -> None:
     """Check that an old backup and the archive have every acknowledged row. No client may write any more."""
     run_long(lab, "postgresql", "backup", group.name)  # it waits until the primary has filled all gaps
-    run_long(lab, "postgresql", "restore", group.name, "--backup", backup, "--yes")
+    logs = (file.read_text(errors="replace") for file in (lab.folder / SHARED_FOLDER).glob("node*/**/*.log"))
+    print(run_long(lab, "postgresql", "restore", group.name, "--backup", backup_after_gaps(backup, logs), "--yes"))
     check_rows(lab, group)
 
 

@@ -14,6 +14,7 @@ from promises import check_nothing_lost
 from real_nodes.postgresql_backups import (
     adopt,
     archive_all,
+    backup_after_gaps,
     copy_adopted,
     failure_of,
     identity_of,
@@ -224,7 +225,10 @@ async def test_new_backup_is_made_if_no_node_has_the_files_that_the_archive_lack
     await replicas.promote(1, 2)
     await keep_repository(replicas[1])
     assert "no restore can pass them" in lines_of(replicas[1])
+    first, second = (one.name for one in (await job(replicas[1], "list")).backups)
+    assert "the archive has a gap" in await failure_of(replicas[1], backup=first)
     found = await restored(replicas[1])
+    assert found.backup == second == backup_after_gaps(first, [lines_of(replicas[1])])
     await replicas[1].offline()
     await adopt(replicas, 1, found.folder, 2)
     assert await ask(1, ROWS) == "1 2 3\n"
@@ -393,7 +397,8 @@ async def test_restore_has_every_acknowledged_commit_after_random_failures(repli
         await replicas[primary].acknowledge_by(tuple(f"n{node}" for node in (1, 2, 3) if node != primary), 1)
     await keep_repository(replicas[primary])
     await archive_all(primary)
-    found = await restored(replicas[primary], backup=(await job(replicas[primary], "list")).backups[0].name)
+    first, logs = (await job(replicas[primary], "list")).backups[0], (lines_of(replicas[node]) for node in (1, 2, 3))
+    found = await restored(replicas[primary], backup=backup_after_gaps(first.name, logs))
     await replicas[primary].offline()
     await adopt(replicas, primary, found.folder, generation)
     check_nothing_lost(sorted(map(str, await writers.lost(primary))))

@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import re
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -102,6 +103,15 @@ async def copy_adopted(replicas: Replicas, node: int, primary: int, *given_up: s
 
 async def identity_of(node: int) -> str:
     return (await ask(node, "SELECT system_identifier FROM pg_control_system()")).strip()
+
+
+def backup_after_gaps(first: str, logs: Iterable[str]) -> str:
+    """Return the first backup, or the one that a primary has made after it has logged a gap. Any other gap is a fault.
+
+    A primary whose copy is younger than the missing file cannot archive it.
+    """
+    made = (name for log in logs for name in re.findall(r"(?s)no restore can pass.*?backup (\S+) is complete", log))
+    return max([first, *made], key=lambda name: name[-16:])
 
 
 def upgrade_scripts(old: Path, new: Path, data: str) -> tuple[str, str]:
