@@ -107,8 +107,9 @@ async def as_postgres(folder: Path, command: str) -> None:
 
 
 async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archived(replicas: Replicas) -> None:
-    use_repository(replicas)
+    use_repository(replicas, copy_from_backup=True)
     data = await begin(replicas, 2)
+    assert "restored from a backup" in lines_of(replicas[2])
     await stop_archiver(1)
     await write(1, 1, ends_file=True)
     await write(1, 2)

@@ -160,6 +160,15 @@ async def test_primary_archives_what_is_missing_and_makes_a_backup_only_after_a_
     assert node.calls("backup") == ["--repo=1 --type=incr --no-expire-auto backup"]
 
 
+async def test_primary_makes_the_backup_that_the_schedule_has_missed(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.settings = replace(node.settings, backup_schedule="0 2 * * *")
+    node.prepare(info=info(("full", 2, 5, 9)), later=info(("full", 2, 5, 9), ("incr", 2, 5, 9e9)))
+    for _ in range(2):
+        await node.keep()
+        assert node.calls("backup") == ["--repo=1 --type=incr backup"]
+
+
 async def test_stanza_is_upgraded_only_for_data_that_an_adoption_has_given_up(tmp_path: Path) -> None:
     node = Node(tmp_path)
     node.prepare(info=info(("full", 1, 1, 0), data=6), later=info(("full", 2, 5, 9)))
