@@ -59,6 +59,7 @@ def scenario() -> Iterator[Scenario]:
         )
         made.cli(1, "group", "create", "db", "--preferred", "node1")
         made.cli(1, "resource", "create", "server", "--group", "db", "--type", "postgresql", *properties)
+        made.cli(1, "resource", "set", "server", "required_standbys=1")  # commits then wait for the first new copy
         made.cli(1, "group", "start", "db", *WAIT)
         sql(made, owner(made), "CREATE TABLE written AS SELECT 1 AS number")
         check_rows(made, "1", backups=1)

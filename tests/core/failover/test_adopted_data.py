@@ -80,9 +80,10 @@ class AdoptingCluster(ReplicatedCluster):
         return [problem.code for problem in raised.value.problems]
 
 
-@pytest.mark.parametrize("node", [1, 2])
-def test_group_goes_on_with_adopted_data_although_a_lost_node_returns_with_newer_ones(node: int) -> None:
+@pytest.mark.parametrize(("node", "required"), [(1, 0), (2, 0), (2, 1)])
+def test_adopted_data_stay_although_a_lost_node_returns_with_newer_ones(node: int, required: int) -> None:
     cluster = AdoptingCluster()
+    cluster.change(required_standbys=required)
     cluster.down(3)
     cluster.set_online(False)
     cluster.adopt(f"n{node}")
@@ -137,7 +138,8 @@ def test_adoption_is_refused_while_a_primary_may_run() -> None:
 def test_adoption_is_refused_for_other_nodes_types_and_releases() -> None:
     cluster = AdoptingCluster()
     cluster.set_online(False)
-    cluster.change(possible_owners=(1, 2))
+    cluster.change(possible_owners=(1, 2), never_primary_nodes=("n2",))
+    assert cluster.refusals("n2") == ["adoption_on_other_node"]
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", functional_level=2))
     assert cluster.refusals("n3") == ["adoption_on_other_node", "adoption_needs_level"]
     cluster.change(type="redis")

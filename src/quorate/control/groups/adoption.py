@@ -13,6 +13,7 @@ from quorate.core.failover.replica_answers import present_facts, replicated_reso
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.membership.versions import functional_level
 from quorate.core.placement.filters import demands, rule_against
+from quorate.core.placement.replicas import policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
 from quorate.core.reasons import in_words, node_name
 from quorate.core.replication.adoption import with_adoption
@@ -80,6 +81,8 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -
         return None
     if group.locked_from_moving:
         return Reason(code="locked_from_moving")
+    if node in policy_of(view, spec).never_primary:
+        return Reason(code="never_primary", node=node, subject=spec.name)
     state = PlacementState(view, wall_s)
     asked = replace(demands(state, group, runs=True, room=False), replicated=False)
     return node_obstacle(view, node, wall_s) or rule_against(state, group, node, asked)
