@@ -67,7 +67,7 @@ def scenario() -> Iterator[Scenario]:
 
 
 def test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data(scenario: Scenario) -> None:
-    time = sql(scenario, "node1", "SELECT clock_timestamp()")
+    time = sql(scenario, "node1", "SELECT clock_timestamp() FROM pg_sleep(1)")  # backups end at whole seconds
     sql(scenario, "node1", "INSERT INTO written VALUES (2)")
     check_rows(scenario, "1 2")
     scenario.lab.power_off("node3")
