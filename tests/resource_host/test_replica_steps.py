@@ -17,8 +17,9 @@ from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resource_host.lifecycle.replica import Remembered
 from quorate.runtime.overriding import override
-from quorate.sdk.replicated_type import Promotion, Replica, ReplicaPosition, ReplicatedType
+from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
+from quorate.wire import host_channel
 from quorate.wire.host_channel import Open, ReplicaReport, ReplicaStep
 
 
@@ -309,3 +310,29 @@ async def test_primary_that_does_not_answer_keeps_its_members(tmp_path: Path) ->
     assert [one.followers for one in reports] == [{"node2": ()}] * 2
     assert len([line for _, line in host.logged if "no answer" in line]) == 1
     await instance.close()
+
+
+class Adopting(Recording):
+    """A replica that can use other data."""
+
+    @override
+    async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
+        self.calls.append(adoption.folder)
+        return "data", 7
+
+
+async def test_data_are_adopted_once_also_if_the_host_restarts(tmp_path: Path) -> None:
+    for expected in (["/new"], []):
+        host = QuietHost()
+        host.replica_folder = tmp_path
+        instance = Instance(Open("r", "t", "r", {}), Adopting, {}, host)
+        await instance.open()
+        assert instance.replica is not None
+        assert isinstance(instance._type, Adopting)
+        instance.replica.take(ReplicaStep("r", 2, "adopt", adoption=host_channel.Adoption(1, "/new")))
+        while instance.replica._step is not None or not host.replicas or not host.replicas[-1].adoption:
+            host.moved.clear()
+            await host.moved.wait()
+        assert (host.replicas[-1].used_generation, host.replicas[-1].complete) == (7, True)
+        assert instance._type.calls == expected
+        await instance.close()

@@ -11,7 +11,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.replica import Follow, Rebuild
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.nodes import ClusterSpec, NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.resources.workload import GroupIntent
 from quorate.node.service.decisions.group_owner import GroupOwner
@@ -100,6 +100,16 @@ def test_adopted_data_stay_although_a_lost_node_returns_with_newer_ones(node: in
     generation, changes = cluster.replicas[node].position
     assert generation > 7
     assert changes < 50
+
+
+def test_group_waits_if_the_node_with_the_adopted_data_is_paused_after_the_decision() -> None:
+    cluster = AdoptingCluster()
+    cluster.set_online(False)
+    cluster.adopt("n2")
+    cluster.put(keys.INTENT_NODE + "2", NodeIntent(paused=True))
+    cluster.set_online(True)
+    assert "only n2 has the adopted data" in cluster.explanation()
+    assert not cluster.rebuilt
 
 
 def test_failed_adoption_costs_no_replica_its_data_and_another_one_replaces_it() -> None:

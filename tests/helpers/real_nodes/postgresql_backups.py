@@ -110,7 +110,9 @@ def backup_after_gaps(first: str, logs: Iterable[str]) -> str:
 
     A primary whose copy is younger than the missing file cannot archive it.
     """
-    made = (str(one[1]) for log in logs for one in re.finditer(r"(?s)no restore can pass.*?backup (\S+) is complete", log))
+    made = (
+        str(one[1]) for log in logs for one in re.finditer(r"(?s)no restore can pass.*?backup (\S+) is complete", log)
+    )
     return max([first, *made], key=lambda name: name[-16:])
 
 

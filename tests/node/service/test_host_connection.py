@@ -321,3 +321,17 @@ async def test_host_that_breaks_the_protocol_is_disconnected_and_connected_again
         assert first is not None
         first.write(b"\xff" * 8)
         await host.until(lambda: host.writer is not first)
+
+
+async def test_operation_of_a_type_gets_its_answer_and_fails_if_the_host_ends(tmp_path: Path) -> None:
+    async with connected(tmp_path) as host:
+
+        def asked() -> list[channel.Control]:
+            return [one for one in host.heard if isinstance(one, channel.Control)]
+
+        first, second = (asyncio.create_task(host.connection.control("db", "job", number)) for number in (1, 2))
+        await host.until(lambda: len(asked()) == 2)
+        host.say(channel.ControlAnswer(asked()[0].request_id, "done"))
+        assert (await first).body == "done"
+        await host.hang_up()
+        assert "does not answer" in (await second).problem
