@@ -25,6 +25,9 @@ NOTES = {
     "commands/support.py:support_bundle": "what is missing in the archive",
     "commands/history.py:list_changes": "how many changes are not shown",
     "commands/resource_type.py:report": "which rule is checked on a machine",
+    "database_jobs.py:run_job": "how far a backup or a restore is",
+    "database_jobs.py:confirm_adoption": "what the question after it is about",
+    "commands/postgresql.py:restore": "how to use the restored data later",
     "other_machines.py:say_step": "what a long command does at the moment",
     "commands/this_machine.py:enrol": "what the command waits for",
 }

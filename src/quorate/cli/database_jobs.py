@@ -59,6 +59,6 @@ def use_restored(session: Session, group: str, node: str, folder: str, steps: st
             session.finish(changed, "", failed=NOT_ADOPTED)
         changed = session.change("POST", "groups", group, "start")  # the group waits for an adoption that goes on
     except BaseException:
-        print_problem(warning("restore_not_finished", group=group, steps=steps))
+        print_problem(warning("restore_not_finished", group=group, commands=steps))
         raise
     session.finish(changed, "online with the restored data")

@@ -78,7 +78,12 @@ def _read_time(text: str) -> float:
     except (ValueError, OverflowError):
         time_s = 0.0
     if time_s <= 0:
-        raise click.BadParameter("give a date and a time, such as '2026-12-24 18:30:00+01:00'")
+        from quorate.model.problems import Refused, error
+
+        problem = "give a date and a time, such as '2026-12-24 18:30:00+01:00'"
+        raise Refused(
+            [error("value_form", parameter="--to-time", problem=problem, command="quorate postgresql restore")]
+        )
     return time_s
 
 

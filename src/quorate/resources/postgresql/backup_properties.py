@@ -17,7 +17,7 @@ BACKUP_PROPERTIES: Final = (
         form=PropertyForm.SETTING,
         default=[],
         example="repo1-path=/mnt/backup/db",
-        words="options of pgBackRest, each NAME=value, for a repository that all nodes reach; empty: no backups",
+        words="options of pgBackRest, each NAME=value, which turn on backups into a repository that all nodes reach",
         reserved_names=("lock_path", "pg1_host", "pg1_path", "pg1_port", "pg1_socket_path", "pg1_user"),
         takes_effect=TakesEffect.AT_ONCE,
     ),
@@ -34,7 +34,7 @@ BACKUP_PROPERTIES: Final = (
             name=name,
             kind=PropertyKind.STRING,
             default=default,
-            words=f"when the primary makes {kind} backup, as in a crontab; empty: never",
+            words=f"when the primary makes {kind} backup, as in a crontab; never if this is empty",
             takes_effect=TakesEffect.AT_ONCE,
         )
         for name, kind, default in (
