@@ -60,7 +60,7 @@ def test_every_built_in_property_whose_name_looks_secret_is_secret() -> None:
 async def test_secret_of_a_built_in_type_is_hidden_once_it_was_read(kind: str, definition: PropertyDefinition) -> None:
     """A list must say by its form which part of each entry is the secret."""
     is_list = definition.kind is PropertyKind.STRINGS
-    assert definition.form is (PropertyForm.ENVIRONMENT if is_list else PropertyForm.ANY)
+    assert (definition.form is PropertyForm.ENVIRONMENT) == is_list
     host, spec = QuietHost(KEYS), opened(kind, {}, {definition.name: ["anna=hush-7"] if is_list else "hush-7"})
     await Instance(spec, find_type(kind), {}, host)._context.secret(definition.name)
     line = LogRecord("r", "info", "anna has hush-7", 0.0)

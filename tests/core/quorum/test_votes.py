@@ -297,7 +297,8 @@ def test_learner_is_replaced_if_another_node_takes_its_storage() -> None:
     store.change(members=(*others, replace(learner, in_place=False)))
     store.change(runs=True)
     store.settle()
-    assert (store.removed, store.voters) == ([learner.id], {QUORUM_VOTER, 1, 2})
+    assert store.removed == [learner.id]
+    assert store.voters == {QUORUM_VOTER, 1, 2}
 
 
 @pytest.mark.conformance("QU-17")

@@ -1,0 +1,96 @@
+"""A database that is in use fails in nine ways. Afterwards, a restore must have every acknowledged commit, too.
+
+It has unusual settings, a tablespace, an archive, long readers that block its replicas, and a pool that takes all
+ordinary connections.
+"""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+from promises import check_nothing_lost
+from real_nodes.made_labs import namespaced, run_long, sync_disk
+from real_nodes.postgresql_backups import backup_after_gaps
+from servers.postgresql_programs import programs_of
+
+from quorate.lab import backends
+from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_POINT
+from quorate.lab.scenario import Scenario
+from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, ReplicaTrial, let_fail
+
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(900)]
+
+DISK = "/var/lib/quorate/database"
+PSQL = "psql -U postgres -XAtq"
+COMMANDS = ClientCommands(
+    write=f'{PSQL} -h $ADDRESS -c "INSERT INTO written VALUES ($NUMBER)"',
+    read=f'{PSQL} -h $ADDRESS -c "TABLE written"',
+)
+POOL = 3
+SETTINGS = (
+    *("default_transaction_isolation=serializable", "statement_timeout=15s", "idle_session_timeout=10s"),
+    *("max_standby_streaming_delay=-1", f"max_connections={20 + POOL}", "superuser_reserved_connections=20"),
+)
+STATEMENTS = (
+    f"CREATE TABLESPACE space LOCATION '{DISK}/space'",
+    "CREATE TABLE written (number int PRIMARY KEY) TABLESPACE space",
+    "CREATE TABLE report AS SELECT 1 AS number",
+    "CREATE USER pool",
+)
+LONG_READ = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_sleep(10) FROM report WHERE pg_is_in_recovery(); END"
+
+
+def shell(scenario: Scenario, machine: str, script: str) -> None:
+    lab = scenario.lab
+    end = backends.run(lab.backend, lab.machine(machine), ("sh", "-ec", script), limit_s=60, capture=True)
+    assert end.returncode == 0, end.stderr
+
+
+def use(scenario: Scenario) -> None:
+    """Start the pool, the readers, and the changes that must wait for these readers. They end with the lab."""
+    lab = scenario.lab
+    nodes = (CLIENT_NETWORK.address(machine.host) for machine in lab.plan.node_machines)
+    commands = (
+        *[f"psql -U pool -h {ADDRESS} postgres -c 'SELECT pg_sleep(14)'"] * (POOL + 1),
+        *(f"{PSQL} -h {node} -c '{LONG_READ}'" for node in nodes),
+        f"{PSQL} -h {ADDRESS} -c 'BEGIN; LOCK report; END'",
+    )
+    for command in commands:
+        words = ("sh", "-c", f"while sleep 1; do timeout 15 {command}; done")
+        backends.start(lab.backend, lab.machine(CLIENT), words, lab.folder / "users")
+
+
+@pytest.mark.parametrize("version", ["15", "18"])
+def test_database_in_use_loses_no_commit_and_neither_does_its_archive(version: str) -> None:
+    seed = random.randrange(10**6)
+    print(f"seed {seed}")
+    with namespaced(f"d-use{version}", 3) as scenario:
+        lab = scenario.lab
+        for machine in lab.plan.node_machines:
+            shell(scenario, machine.name, f"install -d -o postgres {DISK} {DISK}/space {SHARED_POINT}/backups")
+            sync_disk(lab, machine.name)
+        properties = (
+            *("access=host all all all trust", f"data_folder={DISK}/data", f"program_folder={programs_of(version)}"),
+            *(f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4", f"settings={','.join(SETTINGS)}"),
+        )
+        scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
+        run_long(lab, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", *properties)
+        trial = ReplicaTrial(scenario, "db", random.Random(seed))
+        trial.wait_for_replicas()
+        for statement in STATEMENTS:
+            shell(scenario, CLIENT, f'{PSQL} -h {ADDRESS} -c "{statement}"')
+        backup = run_long(lab, "postgresql", "backup", "db").split()[2]
+        use(scenario)
+        with Clients(lab, COMMANDS, ADDRESS) as clients:
+            checks = let_fail(trial, clients, len(trial.failures), print)
+        check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
+        assert [check for check in checks if check.fault] == []
+        assert "connection slots are reserved" in (lab.folder / "users").read_text()
+
+        trial.wait_for_replicas()
+        run_long(lab, "postgresql", "backup", "db")  # it waits until the primary has filled all gaps
+        logs = (file.read_text(errors="replace") for file in lab.folder.glob("node*/log/service.log*"))
+        print(run_long(lab, "postgresql", "restore", "db", "--backup", backup_after_gaps(backup, logs), "--yes"))
+        check_nothing_lost(clients.lost())
+        trial.wait_for_replicas()
