@@ -7,6 +7,7 @@ ordinary connections.
 from __future__ import annotations
 
 import random
+from collections.abc import Iterator
 
 import pytest
 from promises import check_nothing_lost
@@ -61,36 +62,41 @@ def use(scenario: Scenario) -> None:
         backends.start(lab.backend, lab.machine(CLIENT), words, lab.folder / "users")
 
 
+@pytest.fixture
+def scenario(version: str) -> Iterator[Scenario]:
+    with namespaced(f"d-use{version}", 3) as made:
+        yield made
+
+
 @pytest.mark.parametrize("version", ["15", "18"])
-def test_database_in_use_loses_no_commit_and_neither_does_its_archive(version: str) -> None:
+def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: Scenario, version: str) -> None:
     seed = random.randrange(10**6)
     print(f"seed {seed}")
-    with namespaced(f"d-use{version}", 3) as scenario:
-        lab = scenario.lab
-        for machine in lab.plan.node_machines:
-            shell(scenario, machine.name, f"install -d -o postgres {DISK} {DISK}/space {SHARED_POINT}/backups")
-            sync_disk(lab, machine.name)
-        properties = (
-            *("access=host all all all trust", f"data_folder={DISK}/data", f"program_folder={programs_of(version)}"),
-            *(f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4", f"settings={','.join(SETTINGS)}"),
-        )
-        scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
-        run_long(lab, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", *properties)
-        trial = ReplicaTrial(scenario, "db", random.Random(seed))
-        trial.wait_for_replicas()
-        for statement in STATEMENTS:
-            shell(scenario, CLIENT, f'{PSQL} -h {ADDRESS} -c "{statement}"')
-        backup = run_long(lab, "postgresql", "backup", "db").split()[2]
-        use(scenario)
-        with Clients(lab, COMMANDS, ADDRESS) as clients:
-            checks = let_fail(trial, clients, len(trial.failures), print)
-        check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
-        assert [check for check in checks if check.fault] == []
-        assert "connection slots are reserved" in (lab.folder / "users").read_text()
+    lab = scenario.lab
+    for machine in lab.plan.node_machines:
+        shell(scenario, machine.name, f"install -d -o postgres {DISK} {DISK}/space {SHARED_POINT}/backups")
+        sync_disk(lab, machine.name)
+    properties = (
+        *("access=host all all all trust", f"data_folder={DISK}/data", f"program_folder={programs_of(version)}"),
+        *(f"backup_options=repo1-path={SHARED_POINT}/backups,compress-type=lz4", f"settings={','.join(SETTINGS)}"),
+    )
+    scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
+    run_long(lab, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", *properties)
+    trial = ReplicaTrial(scenario, "db", random.Random(seed))
+    trial.wait_for_replicas()
+    for statement in STATEMENTS:
+        shell(scenario, CLIENT, f'{PSQL} -h {ADDRESS} -c "{statement}"')
+    backup = run_long(lab, "postgresql", "backup", "db").split()[2]
+    use(scenario)
+    with Clients(lab, COMMANDS, ADDRESS) as clients:
+        checks = let_fail(trial, clients, len(trial.failures), print)
+    check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
+    assert [check for check in checks if check.fault] == [], scenario.cli(1, "status")
+    assert "connection slots are reserved" in (lab.folder / "users").read_text()
 
-        trial.wait_for_replicas()
-        run_long(lab, "postgresql", "backup", "db")  # it waits until the primary has filled all gaps
-        logs = (file.read_text(errors="replace") for file in lab.folder.glob("node*/log/service.log*"))
-        print(run_long(lab, "postgresql", "restore", "db", "--backup", backup_after_gaps(backup, logs), "--yes"))
-        check_nothing_lost(clients.lost())
-        trial.wait_for_replicas()
+    trial.wait_for_replicas()
+    run_long(lab, "postgresql", "backup", "db")  # it waits until the primary has filled all gaps
+    logs = (file.read_text(errors="replace") for file in lab.folder.glob("node*/log/service.log*"))
+    print(run_long(lab, "postgresql", "restore", "db", "--backup", backup_after_gaps(backup, logs), "--yes"))
+    check_nothing_lost(clients.lost())
+    trial.wait_for_replicas()
