@@ -201,6 +201,19 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
     nodes.line.run(*ways[-1])  # the node answers the second question
 
 
+def test_properties_are_not_stored_while_a_node_that_is_up_has_not_tried_them(
+    nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def too_slow(question: NodeQuestion) -> None:
+        assert question.is_patient or question.name
+
+    create(nodes, "postgresql")
+    monkeypatch.setattr(nodes.worlds[1], "check_node", too_slow)
+    words = ("resource", "set", "shop", "settings=work_mem=16mb", "--endpoint", f"https://127.0.0.1:{nodes.first.port}")
+    assert "node2 could not try the new properties in time" in nodes.line.run(*words, status=2)
+    nodes.line.run(*words, "--ignore-agent")
+
+
 def test_properties_that_one_node_cannot_use_are_not_stored_in_any_way(nodes: TwoNodes, tmp_path: Path) -> None:
     through, file = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}"), tmp_path / "cluster.yaml"
     file.write_text("groups: {web: {resources: {shop: {type: postgresql, properties: {settings: [ssl=on]}}}}}")

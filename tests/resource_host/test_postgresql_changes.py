@@ -121,6 +121,12 @@ WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (
     ({"preload": ["nil"]}, 'could not access file "nil"'),
     ({"access": ["hostssl all all all trust", "host all all all trsut"]}, '"trsut"; entry 2 of access'),
     ({"ident": ["people ann"]}, "missing entry"),
+    ({"settings": ["max_wal_senders=0", "shared_buffers=900TB"]}, "at least 10, because"),
+    ({"settings": ["shared_buffers=900TB"]}, "larger than the memory"),
+    ({"initdb_options": ["--locale=C --encoding=LATIN1"]}, "commas must separate"),
+    ({"initdb_options": ["--waldir=/tmp/x"]}, "instead of --waldir"),
+    ({"initdb_options": ["--lokale=C"]}, "initdb: unrecognized option '--lokale=C'"),
+    ({"data_folder": "/srv/db", "wal_folder": "/srv/db/log"}, "outside of data_folder"),
 )
 
 
@@ -137,6 +143,30 @@ async def test_node_tries_values_before_they_are_stored(replicas: Replicas) -> N
         assert reason in failed.reason
     change(without_data, settings=["work_mem=16mb"])
     assert "16mb" in (await without_data.check_node())[-1].reason
+    assert await first.is_alive()
+
+
+@pytest.mark.root
+async def test_server_that_does_not_start_with_new_settings_uses_its_former_ones(replicas: Replicas) -> None:
+    first, second = replicas[1], replicas[2]
+    await replicas.start(2)
+    for replica in (first, second):  # no test machine has reserved such pages
+        change(replica, settings=["huge_pages=on", "huge_page_size=1GB", "work_mem=7MB"])
+    await second.stop_standby()
+    with pytest.raises(ResourceFailed, match="shared memory"):
+        await second.stand_by(at(1))
+    await second.stand_by(at(1))
+    await watch_until(second, 2, "SHOW work_mem", "7MB")
+    assert "does not start with the new ones" in second.details().start_fault
+    assert "shared memory" in second.problem()
+    change(second, settings=[])
+    await until(lambda: not second.problem(), second)
+
+    await first.terminate()
+    with pytest.raises(ResourceFailed, match="shared memory"):
+        await replicas.promote(1, 1)
+    await first.terminate()
+    await replicas.promote(1, 1)
     assert await first.is_alive()
 
 

@@ -256,9 +256,9 @@ def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
     Each other node has only a short time to answer, so that one silent node does not delay the whole answer.
     """
 
-    async def ask(node: NodeSpec, path: str, body: bytes) -> bytes | None:
+    async def ask(node: NodeSpec, path: str, body: bytes, limit_s: float = ASK_LIMIT_S) -> bytes | None:
         try:
-            async with asyncio.timeout(ASK_LIMIT_S):
+            async with asyncio.timeout(limit_s):
                 return await forwarder.ask(node, path, caller, body)
         except TimeoutError:
             return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, Protocol, TypeVar
 
 from quorate.api.failure_reasons import failure_reasons
 from quorate.api.inputs import read_flag, read_limit, read_seconds
@@ -38,11 +38,12 @@ MakeCondition = Callable[[ClusterView, ChangeResult], Condition]
 """Returns the condition that is met when a change has taken effect."""
 
 
-AskNode = Callable[[NodeSpec, str, bytes], Awaitable[bytes | None]]
-"""Sends a path and a body to a node and returns the answer; None if the node does not answer in time.
+class AskNode(Protocol):
+    """Asks another node. The method is GET if the body is empty, and POST otherwise."""
 
-The method is GET if the body is empty, and POST otherwise.
-"""
+    def __call__(self, node: NodeSpec, path: str, body: bytes, /, limit_s: float = ...) -> Awaitable[bytes | None]:
+        """Return the answer, or None if the node does not answer in time. By default, the time is short."""
+        ...
 
 
 class NoInput(Value, frozen=True, kw_only=True):

@@ -16,7 +16,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
-from quorate.model.resources.node_check import NOT_RUNNING, NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import NOT_RUNNING, PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
@@ -50,12 +50,10 @@ async def objections_to_values(
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
     if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, present)) is None:
         return []
-    question = NodeQuestion(type=manifest.name, properties=values)
+    question = NodeQuestion(type=manifest.name, properties=values, is_patient=True)
     owners = possible_nodes(view, present) if present is not None else sorted(view.nodes)
-    answers: dict[int, NodeAnswer | None] = dict.fromkeys(owners)
-    for _ in range(ATTEMPTS):
-        silent = [view.nodes[node].record for node in owners if answers[node] is None and node in view.authority.up()]
-        answers |= await _ask_nodes(call, question, silent)
+    asked = [view.nodes[node].record for node in owners if node in view.authority.up()]
+    answers = dict.fromkeys(owners) | await _ask_nodes(call, question, asked)
     return value_problems(view, manifest, answers, is_new=present is None)
 
 
@@ -67,13 +65,14 @@ async def _ask_nodes(
     async def ask(node: NodeSpec) -> NodeAnswer | None:
         if node.node == context.node:
             return await context.check_node(replace(question, node=node.name))
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(question))
+        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(question), PATIENT_LIMIT_S)
         try:
             return decode(answer, NodeAnswer, node.name) if answer is not None else None
         except Damaged:
             return None
 
-    return await _answers_in_time({node.node: ask(node) for node in asked})
+    limits_s = (PATIENT_LIMIT_S, PATIENT_LIMIT_S) if question.is_patient else (FIRST_ANSWER_LIMIT_S, OTHERS_LIMIT_S)
+    return await _answers_in_time({node.node: ask(node) for node in asked}, *limits_s)
 
 
 async def objections_of_nodes(
@@ -118,19 +117,19 @@ async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
 
 
 async def _answers_in_time(
-    questions: Mapping[int, Coroutine[object, object, NodeAnswer | None]],
+    questions: Mapping[int, Coroutine[object, object, NodeAnswer | None]], first_limit_s: float, others_limit_s: float
 ) -> dict[int, NodeAnswer | None]:
     """Return the answer of each node, or None for a node that does not answer in time."""
     loop = asyncio.get_running_loop()
     tasks = {
         node: start_task(question, f"question to node {node}", raises=Exception) for node, question in questions.items()
     }
-    waiting, deadline_s = set(tasks.values()), loop.time() + FIRST_ANSWER_LIMIT_S
+    waiting, deadline_s = set(tasks.values()), loop.time() + first_limit_s
     try:
         while waiting and (left_s := deadline_s - loop.time()) > 0:
             done, waiting = await asyncio.wait(waiting, timeout=left_s, return_when=asyncio.FIRST_COMPLETED)
             if any(task.result() is not None for task in done):
-                deadline_s = min(deadline_s, loop.time() + OTHERS_LIMIT_S)
+                deadline_s = min(deadline_s, loop.time() + others_limit_s)
         return {node: task.result() if task.done() else None for node, task in tasks.items()}
     finally:
         for task in waiting:

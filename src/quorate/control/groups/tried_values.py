@@ -31,9 +31,9 @@ def tried_values(
 def value_problems(
     view: ClusterView, manifest: Manifest, answers: Mapping[int, NodeAnswer | None], *, is_new: bool
 ) -> list[Problem]:
-    """Return an error for each reason that nodes have given, and a warning for nodes without an answer (None).
+    """Return an error for each reason that nodes have given, and a problem for nodes without an answer (None).
 
-    A new resource needs no warning, because its first start shows every fault.
+    A new resource needs no answers, because its first start shows every fault.
     """
     nodes_by_reason = dict[str, list[str]]()
     for node, answer in answers.items():
@@ -45,7 +45,9 @@ def value_problems(
         error("nodes_refuse_values", where="properties", override=override, type=name, nodes=listed(nodes), reason=why)
         for why, nodes in nodes_by_reason.items()
     ]
-    silent = [node_name(view, node) for node, answer in answers.items() if answer is None]
-    if silent and not is_new:
-        problems.append(warning("values_not_tried", where="properties", nodes=listed(silent)))
+    silent = [] if is_new else [node for node, answer in answers.items() if answer is None]
+    if slow := [node_name(view, node) for node in silent if node in view.authority.up()]:
+        problems.append(error("values_tried_too_slowly", where="properties", override=override, nodes=listed(slow)))
+    if down := [node_name(view, node) for node in silent if node not in view.authority.up()]:
+        problems.append(warning("values_not_tried", where="properties", nodes=listed(down)))
     return problems

@@ -212,8 +212,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "values_not_tried": Message(
         "the new properties were not tried on {nodes}",
-        cause="These nodes are down, or have not answered in time.",
+        cause="These nodes are down.",
         remedy="check later that their replicas work: quorate status",
+    ),
+    "values_tried_too_slowly": Message(
+        "{nodes} could not try the new properties in time",
+        cause="The nodes may be very busy, or a disk that the properties name may hang.",
+        remedy="repeat the command",
     ),
     "type_values_wrong": Message(
         "resource type {type} cannot use these properties: {reason}",

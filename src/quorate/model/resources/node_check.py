@@ -13,6 +13,7 @@ NOT_RUNNING: Final = "not_running"
 """The code of the check that the resource does not run on a node already. See `Manifest.must_not_run_twice`."""
 VALUES_WORK: Final = "values_work"
 """The code of the check that the program of the resource accepts its properties. See `Manifest.tries_values`."""
+PATIENT_LIMIT_S: Final = 8.0
 
 
 class NodeCheck(Value, frozen=True, kw_only=True):
@@ -54,3 +55,5 @@ class NodeQuestion(Value, frozen=True, kw_only=True):
     """The name of the node that answers. This node sets it."""
     properties: dict[str, PropertyValue] = {}
     """All properties with their defaults, except secret ones."""
+    is_patient: bool = False
+    """True if a change depends on the answer, so that a busy node may take `PATIENT_LIMIT_S` for it."""

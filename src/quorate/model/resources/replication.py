@@ -142,6 +142,8 @@ class ReplicaDetails(Value, frozen=True, kw_only=True):
     """Why the replica has made no progress for some time, although it should follow a primary. Empty if it has."""
     pending: tuple[str, ...] = ()
     """The names of the changed settings that the replica uses only after a restart."""
+    start_fault: str = ""
+    """Why the last start has used former settings. Empty if it has used the present ones."""
     progress: str = ""
     """How far a new copy is, such as `42 % of 12 GiB`. Empty if none is being made."""
     lags: dict[str, Lag] = {}

@@ -10,7 +10,7 @@ import asyncio
 from typing import Final
 
 from quorate.model.base import Damaged, decode, encode
-from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 
@@ -29,9 +29,10 @@ class NodeChecks:
     async def answer(self, question: NodeQuestion) -> NodeAnswer | None:
         """Return the answer of the resource type, or None if it does not answer in time."""
         words = python_module("quorate.resource_host.node_check")
-        program = ChildProgram(words, limit_s=self._limit_s, input=encode(question), errors="dropped")
+        limit_s = PATIENT_LIMIT_S if question.is_patient else self._limit_s
+        program = ChildProgram(words, limit_s=limit_s, input=encode(question), errors="dropped")
         try:
-            async with asyncio.timeout(self._limit_s), self._slots:
+            async with asyncio.timeout(limit_s), self._slots:
                 return decode((await program.run()).output, NodeAnswer, "answer")
         except (TimeoutError, OSError, Damaged):
             return None

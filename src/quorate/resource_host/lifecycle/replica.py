@@ -248,7 +248,9 @@ class HostedReplica:
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
-        return replace(details, stall=readable(details.stall), progress=readable(details.progress))
+        return replace(
+            details, **{name: readable(getattr(details, name)) for name in ("stall", "progress", "start_fault")}
+        )
 
     async def _remember(self, **changes: object) -> None:
         """Change what is remembered, first on the disk. Changes keep their order, also if their caller is cancelled."""

@@ -16,7 +16,7 @@ from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.postgresql.statements import PENDING
 from quorate.resources.postgresql.tls import START_SETTINGS
-from quorate.resources.postgresql.trial import fault_in, trial_program
+from quorate.resources.postgresql.trial import fault_in, known_fault, trial_program
 from quorate.runtime.clock import running_time_s
 
 AT_START: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
@@ -26,6 +26,14 @@ RETRY_S: Final = 10.0
 """Seconds until refused values are tried again. Somebody may have added a missing file."""
 LOOK_S: Final = 5.0
 """Seconds between two looks for changes that the cluster has not made: ALTER SYSTEM, and an upgrade of the package."""
+
+
+_ForStart = tuple[list[str], list[str]]
+
+
+def _for_start(settings: Settings) -> _ForStart:
+    """Return the properties that can pass a trial, and still make a start fail. One example is `huge_pages=on`."""
+    return settings.settings, settings.preload
 
 
 def while_running(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
@@ -47,6 +55,11 @@ class Changes:
         """Why the server does not use the present properties. Empty if nothing is wrong with them."""
         self.pending: tuple[str, ...] = ()
         """The names of the changes that the server uses only after a restart."""
+        self.start_fault = ""
+        """Why the server has started with former settings. Empty if it has not, or if they were changed again."""
+        self._starting: _ForStart | None = None
+        self._started: _ForStart | None = None
+        """The settings of the last start, and of the last start that has worked."""
         self._folders, self._server, self._setting = folders, server, setting
         self._working: Settings | None = None
         """The properties that the server has accepted last."""
@@ -55,10 +68,23 @@ class Changes:
         self._program: object = None
 
     async def before_start(self, wanted: Settings) -> Settings:
-        """Return the properties for a start: the wanted ones, unless they were refused, and others have worked."""
+        """Return the properties for a start: the wanted ones, unless they were refused, and others have worked.
+
+        If the last start has failed with new settings, this start uses those of the last start that has worked.
+        """
         if self._working is None or not self.problem or wanted != self._tried:
             self._working, self.problem = wanted, ""
-        self.pending, self._tried, self._due_s = (), wanted, running_time_s() + LOOK_S
+        self.pending, self._tried, self._due_s, self.start_fault = (), wanted, running_time_s() + LOOK_S, ""
+        last, new = self._starting, _for_start(self._working)
+        if self._server.start_result == "answered":
+            self._started = last
+        elif self._server.start_result == "ended" and self._started is not None and last == new != self._started:
+            self._working, self._due_s = replace(self._working, settings=self._started[0], preload=self._started[1]), 0
+            reason = await self._server.why_not_started()
+            self.start_fault = (
+                f"it runs with its former settings, because it does not start with the new ones: {reason}"
+            )
+        self._starting, self._server.start_result = _for_start(self._working), ""
         await self.look_at_programs(self._working)
         return self._working
 
@@ -71,6 +97,8 @@ class Changes:
         """Load what has changed. The server runs. Raise QueryFailed and ResourceFailed."""
         if wanted == self._tried and running_time_s() < self._due_s:
             return
+        if self._tried is not None and _for_start(wanted) != _for_start(self._tried):
+            self.start_fault = ""
         if wanted != self._working:
             await self._load(wanted)
         else:
@@ -84,7 +112,7 @@ class Changes:
     async def _load(self, wanted: Settings) -> None:
         tried = replace(wanted, data_folder=self._server.settings.data_folder)
         words, environment = trial_program(tried, Path(self._server.program))
-        fault = fault_in((await self._server.run(*words, environment=environment)).output)
+        fault = known_fault(tried) or fault_in((await self._server.run(*words, environment=environment)).output)
         self.problem = fault and f"it keeps its former settings, because PostgreSQL refuses the new ones: {fault}"
         if not fault:
             self._server.settings, _ = while_running(self._server.settings, wanted)

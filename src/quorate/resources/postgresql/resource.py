@@ -492,7 +492,7 @@ class Postgresql(ReplicatedType):
                 problems.append(await work() or "")
             except (QueryFailed, ResourceFailed) as problem:  # the replicas still count
                 problems.append(f"{harm}: {problem}")
-        self._primary_problem = "; ".join(filter(None, (*problems, self._changes.problem)))
+        self._primary_problem = "; ".join(filter(None, (*problems, self._changes.problem, self._changes.start_fault)))
         return {node: (self.promotion.generation, place) for node, place in followers.items()}
 
     async def _renew_logins(self) -> str:
@@ -511,7 +511,8 @@ class Postgresql(ReplicatedType):
             return ReplicaDetails(pending=pending, lags=self._members.lags.of)
         follows = self._stands_by and self._followed is not None and self._fits
         stall = self._stall.reason(self._copies.silence, running_time_s()) if follows else ""
-        return ReplicaDetails(pending=pending, stall=stall, progress=self._copies.progress)
+        fault = self._changes.start_fault
+        return ReplicaDetails(pending=pending, stall=stall, progress=self._copies.progress, start_fault=fault)
 
     @override
     def problem(self) -> str:
@@ -522,7 +523,9 @@ class Postgresql(ReplicatedType):
             return ""
         is_refused = self._followed is not None and not self._streams
         refusal = self._copies.refusal if is_refused else ""
-        return self._log.refusal or self._start_problem or refusal or self._changes.problem or self._slot_problem
+        changes = self._changes.problem or self._changes.start_fault
+        slots = "" if self.details().stall else self._slot_problem  # a stall also keeps the slots from being copied
+        return self._log.refusal or self._start_problem or refusal or changes or slots
 
     @override
     async def offline(self) -> None:

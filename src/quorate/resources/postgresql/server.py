@@ -15,7 +15,7 @@ import socket
 import struct
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from quorate.resources.long_steps import wait_with_progress, within
 from quorate.resources.postgresql.configuration import MAIN, SOCKET_FOLDER, fixed_values, local_connection
@@ -130,6 +130,8 @@ class Server:
         """The properties with which the server runs."""
         self.raised_limits: Mapping[str, int] = {}
         """The settings that are higher than configured, because the server needed that to start as standby."""
+        self.start_result: Literal["", "answered", "ended"] = ""
+        """What has happened first after the last start: the server has answered, or it has ended by itself."""
         self._limits: Mapping[str, int] = {}
         self._context = context
         self._folder = folder
@@ -177,6 +179,7 @@ class Server:
             raise ResourceFailed(f"PostgreSQL was not started: {end.text}")
         assert self._sandbox is not None
         self._runs = self._sandbox.running
+        self.start_result = "" if self._runs else "ended"
         if end.output.strip():
             self._context.log(end.text)
 
@@ -259,6 +262,7 @@ class Server:
         if session is None or not session.is_open:
             source = f"{local_connection(self.settings, str(self._folder))} {kind}"
             session = self._sessions[kind] = await Session.open(source)
+            self.start_result = "answered"
             if not kind:
                 await session.ask(NO_TRANSACTION_LIMIT)
         return session
@@ -364,7 +368,7 @@ class Server:
     def _on_empty(self) -> None:
         self._ended.set()
         if self._runs:
-            self._runs = False
+            self._runs, self.start_result = False, self.start_result or "ended"
             self._on_end()
 
 

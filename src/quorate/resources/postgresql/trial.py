@@ -6,11 +6,13 @@ certificates and the rules for access, and then ends, because it finds no log. A
 
 from __future__ import annotations
 
+import os
 import pwd
 import re
 from pathlib import Path
 from typing import Final
 
+from quorate.model.amounts import size_text
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.postgresql.configuration import setting_lines
 from quorate.resources.postgresql.manifest import Settings
@@ -43,6 +45,9 @@ _REPLACED: Final = {
 }
 """Keeps the trial from taking the memory, the port and the log files of the real server. The given values of these
 settings are still checked."""
+_LEAST: Final = {"max_wal_senders": 10, "max_replication_slots": 10, "superuser_reserved_connections": 3}
+"""The defaults of PostgreSQL. With `max_wal_senders=0`, it would not even let commits wait."""
+_SHIFTS: Final = {"": 13, "kB": 10, "MB": 20, "GB": 30, "TB": 40}
 _PASSED: Final = "required WAL directory"
 _MESSAGE: Final = re.compile(r"\b(?:LOG|FATAL|DETAIL|HINT|CONTEXT): +(.*)")
 _USUAL: Final = re.compile(
@@ -67,6 +72,26 @@ def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], di
     return ("/bin/sh", "-c", SCRIPT, "sh", str(server), settings.data_folder, *options), environment
 
 
+def known_fault(settings: Settings) -> str:
+    """Return a fault that a trial cannot find, because it shows only with replicas or with the real memory."""
+    given, faults = {name.lower(): value for name, value in settings.given.items()}, list[str]()
+    for name, least in _LEAST.items():
+        if name in given and not (given[name].isdecimal() and int(given[name]) >= least):
+            faults.append(f"{name} must be at least {least}, because the cluster and its replicas need that")
+    if size := re.fullmatch(r"(\d+) *(|kB|MB|GB|TB)", given.get("shared_buffers", "")):
+        memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+        if int(size[1]) << _SHIFTS[size[2]] >= memory:
+            faults.append(f"shared_buffers is larger than the memory of the node, which has {size_text(memory)}")
+    if settings.wal_folder and Path(settings.wal_folder).is_relative_to(settings.data_folder):
+        faults.append("wal_folder must be outside of data_folder")
+    for option in settings.initdb_options:
+        if " -" in option:
+            faults.append(f'commas must separate the options of initdb in "{option}"')
+        elif re.match(r"-[DUX]|--(pgdata|username|waldir)", option):
+            faults.append(f"use the properties data_folder, user and wal_folder instead of {option}")
+    return "; ".join(faults)
+
+
 def fault_in(output: str) -> str:
     """Return why PostgreSQL cannot use the configuration of a trial, or an empty text if it can."""
     if _PASSED in output:
@@ -88,8 +113,17 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
     except KeyError:
         return ()
     words, environment = trial_program(settings, server)
-    as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
     environment |= {"PATH": "/usr/bin:/bin", "LC_ALL": "C"}
-    end = await ChildProgram(as_user, limit_s=LIMIT_S, errors="in output", environment=environment, folder="/").run()
-    fault, needed = fault_in(end.output.decode(errors="replace")), "PostgreSQL accepts the settings"
+
+    async def run(*words: str) -> tuple[bool, str]:
+        as_user = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--init-groups", *words)
+        program = ChildProgram(as_user, limit_s=LIMIT_S, errors="in output", environment=environment, folder="/")
+        end = await program.run()
+        return end.status == 0, end.output.decode(errors="replace")
+
+    fault = known_fault(settings) or fault_in((await run(*words))[1])
+    if settings.initdb_options and not fault:  # with --show, initdb only reads its options
+        works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
+        fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")
+    needed = "PostgreSQL accepts the settings"
     return (NodeCheck(code=VALUES_WORK, words=needed, passed=not fault, reason=fault, property="settings"),)
