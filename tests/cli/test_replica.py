@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import re
+import signal
+import threading
 from collections.abc import Iterator
 
 import pytest
 from in_memory.command_line import CommandLine
 from in_memory.database_group import DatabaseGroup
 
+from quorate.control.execution import wait
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import Lag
@@ -21,6 +24,12 @@ class ObedientDatabase(DatabaseGroup):
     done: tuple[str, ...] = ()
     stall = ""
     """What a replica reports after it has carried out a request."""
+    copy_problem = ""
+    """Why a new copy fails."""
+    hangs_at = ""
+    """The step that never ends."""
+    interrupts = False
+    """If true, the person presses Ctrl-C during this step."""
 
     async def obey(self) -> None:
         view, group = self.world.view, self.world.group_id("db")
@@ -30,8 +39,13 @@ class ObedientDatabase(DatabaseGroup):
             if waiting:
                 request = intent.replica_requests[waiting[0]]
                 self.done += (f"{'rebuild' if request.rebuilds else 'restart'} {waiting[0]}",)
+                if self.done[-1] == self.hangs_at:
+                    if self.interrupts:
+                        signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+                    return
                 details = replace(facts[waiting[0]].record.details, stall=self.stall)
-                await self.reports(waiting[0], request=request.id, details=details)
+                copy = {"complete": not self.copy_problem, "problem": self.copy_problem}
+                await self.reports(waiting[0], request=request.id, details=details, **copy)
             elif intent.move is not None:
                 self.done += ("move",)
                 await self.world.assign("db", 2, number=2, cause="moved")
@@ -75,13 +89,13 @@ def test_restart_takes_each_replica_and_then_moves_the_primary(line: CommandLine
 
 def test_restart_ends_at_the_first_replica_that_does_not_return(line: CommandLine, database: ObedientDatabase) -> None:
     database.stall = "its port is in use"
-    assert "it is stalled: its port is in use" in line.run("replica", "restart", "db", status=1)
+    assert "does not follow the primary again: its port is in use" in line.run("replica", "restart", "db", status=1)
     assert database.done == ("restart 2",)
 
 
 def test_restart_is_refused_while_a_replica_gets_its_copy(line: CommandLine, database: ObedientDatabase) -> None:
     line.do(database.reports(3, complete=False))
-    assert "no whole replica on node3" in line.run("replica", "restart", "db", status=2)
+    assert "on node3 is getting a new copy" in line.run("replica", "restart", "db", status=2)
     assert not database.done
 
 
@@ -99,3 +113,74 @@ def test_preview_for_one_replica_changes_nothing(line: CommandLine, database: Ob
         assert "nothing was changed" in line.run("replica", verb, "db", "--node", "node2", "--preview")
     assert not line.world.view.intent(line.world.group_id("db")).replica_requests
     assert not database.done
+    assert "on node2 would be deleted, and replaced by a new copy" in line.printed[-1]
+
+
+def test_restart_is_refused_while_a_replica_is_stalled(line: CommandLine, database: ObedientDatabase) -> None:
+    line.do(database.details(3, stall="it is paused"))
+    assert "the one on node3 is stalled: it is paused" in line.run("replica", "restart", "db", status=2)
+    assert not database.done
+
+
+@pytest.mark.parametrize(("timeout", "status"), [("0.1", 3), ("60", 130)])
+def test_unfinished_restart_says_what_goes_on_and_what_remains(
+    line: CommandLine, database: ObedientDatabase, timeout: str, status: int
+) -> None:
+    database.hangs_at, database.interrupts = "restart 2", status == 130
+    former = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        shown = line.run("replica", "restart", "db", "--timeout", timeout, status=status)
+    finally:
+        signal.signal(signal.SIGINT, former)
+    assert "the restart of the replica on node2 goes on in the cluster" in shown
+    assert "then run: quorate replica restart db --node node3 --wait; then run: quorate group move db --wait" in shown
+
+
+def test_failed_rebuild_and_its_repetition_say_why_the_copy_fails(
+    line: CommandLine, database: ObedientDatabase
+) -> None:
+    database.copy_problem = "no room"
+    for status in (1, 2):
+        shown = line.run("replica", "rebuild", "db", "--node", "node3", "--wait", status=status)
+        assert "on node3 cannot get its new copy: no room" in shown
+        assert "tries again by itself" in shown
+        assert shown.count("error:") == 1
+
+
+def test_move_that_ends_elsewhere_does_not_say_that_a_running_database_is_down(
+    line: CommandLine, database: ObedientDatabase
+) -> None:
+    line.do(database.reports(3, problem="it lacks a slot"))
+    assert "does not run" not in line.run("group", "move", "db", "--to", "node3", "--wait", status=1)
+
+
+def test_move_warns_of_the_problem_of_the_primary_and_of_commits_that_will_wait(
+    line: CommandLine, database: ObedientDatabase
+) -> None:
+    line.run("resource", "set", "server", "required_standbys=1")
+    line.do(database.details(3, stall="it is paused"))
+    line.run("group", "move", "db", "--preview")
+    assert "commits" not in line.printed[-1]  # the former primary will follow
+    line.run("resource", "set", "server", "asynchronous_nodes=node1")
+    line.do(database.reports(1, problem="a move would lose the logical slots shop"))
+    for option, words in (("--preview", "commits then wait"), ("--wait", "commits in group db will wait")):
+        line.run("group", "move", "db", option)
+        assert words in line.printed[-1]
+        assert "would lose the logical slots shop" in line.printed[-1]
+
+
+def test_start_fails_at_once_if_the_first_data_cannot_be_created(line: CommandLine) -> None:
+    line.run("add", "db", "--postgresql", "--no-start")
+    line.do(line.world.assign("db", 1))
+    line.run("group", "start", "db")
+    line.do(line.world.report_states("db", {"server": "offline"}))
+    database = DatabaseGroup(line.world)
+    for node in (2, 3, 1):
+        line.do(database.reports(node, data="", complete=False, problem="invalid locale" if node == 1 else ""))
+    group = line.world.group_id("db")
+    assert wait.group_online(group)(line.world.view) == "failed"
+    line.run("resource", "set", "server", "standbys=1")  # the problem is older than this change
+    line.do(line.world.report_states("db", {"server": "offline"}))
+    assert wait.group_online(group)(line.world.view) == "pending"
+    shown = line.run("group", "start", "db", "--wait", "--timeout", "0", status=3)
+    assert "db is not ready yet: the replica of resource server on node1 has a problem: invalid locale" in shown

@@ -329,13 +329,11 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"voters up: (\d+) of (\d+)": lambda t, up, of: _voters(t, up, of, up, "none may fail"),
     r"(?:^  coordinator +|ms old, from ){N}": lambda t, n: n == min(filter(t.is_up, t.nodes()), key=t.number),
     # replicas
-    r"the replica of resource \S+ on (?:node )?{N} has a problem|node {N} checks again": lambda t, *ns: t.times(
-        "replica fails", "".join(ns)
-    ),
+    r"the replica of resource \S+ on (?:node )?{N} has a problem": lambda t, n: t.times("replica fails", n),
     r"the replica of resource \S+ on {N} is not complete|^  {N}  +incomplete$": lambda t, *ns: (
         not t.times("copied", "".join(ns))
     ),
-    r"take over group {G} yet, because its data are still being copied to {Ns}": lambda t, g, ns: (
+    r"take over group {G} yet, because {Ns} must first catch up with the primary": lambda t, g, ns: (
         t.is_served(g) and set(each(ns)) == {n for n in t.nodes() if not t.times("copied", n)}
     ),
     r"each change is on node {N} and on (?:1 of )?{Ns} before": lambda t, *ns: all(

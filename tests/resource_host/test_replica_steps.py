@@ -210,11 +210,13 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
 
 
 class Copying(Recording):
-    """A replica whose copy from the node `lost` never ends."""
+    """A replica whose copy from the node `lost` never ends, and that cannot start to follow the node `large`."""
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
         self.calls.append("stand_by")
+        if primary is not None and primary.node == "large":
+            raise ResourceFailed("no memory")
 
     @override
     async def rebuild(self, primary: Replica) -> None:
@@ -263,6 +265,14 @@ async def test_replica_restarts_once_for_a_request_also_if_its_host_restarts(tmp
         async with copying(tmp_path) as (take, calls):
             assert (await take(step)).request == "a"
             assert calls == expected
+
+
+async def test_restart_that_fails_is_reported_as_a_stall_with_its_request(tmp_path: Path) -> None:
+    request = ReplicaRequest(id="a", number=2)
+    async with copying(tmp_path) as (take, _):
+        reports = [await take(ReplicaStep("r", 2, "follow", primary, request=request)) for primary in 3 * ["large"]]
+        reports.append(await take(ReplicaStep("r", 2, "follow", "n1", request=request)))
+    assert [(one.request, one.details.stall) for one in reports] == [("", ""), ("", ""), ("a", "no memory"), ("a", "")]
 
 
 async def test_replica_keeps_its_data_for_a_failover_until_its_requested_copy_begins(tmp_path: Path) -> None:

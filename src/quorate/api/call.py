@@ -7,7 +7,7 @@ import functools
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final, Generic, Protocol, TypeVar
 
-from quorate.api.failure_reasons import failure_reasons
+from quorate.api.failure_reasons import failure_reasons, pending_reasons
 from quorate.api.inputs import read_flag, read_limit, read_seconds
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
@@ -197,6 +197,7 @@ class Call(LocalValue, Generic[I]):
                     warnings += tuple(await try_new_checks(context, done.id, wait_s, until_passed=True))
             else:
                 outcome = await wait_for(context, condition, wait_s, begun.revision)
+        problems = failure_reasons(context, done, began_s) if outcome == "failed" else ()
         return ChangeResponse(
             id=done.id,
             name=done.name,
@@ -204,7 +205,7 @@ class Call(LocalValue, Generic[I]):
             outcome=outcome,
             operation=done.operation,
             warnings=warnings,
-            problems=failure_reasons(context, done, began_s) if outcome == "failed" else (),
+            problems=pending_reasons(context, done) if outcome == "pending" else problems,
             objects=done.objects,
         )
 

@@ -1,19 +1,23 @@
-"""Says why a change was written to the database, but did not take effect."""
+"""Says why a change was written to the database, but did not take effect, or not yet."""
 
 from __future__ import annotations
 
 import shlex
+from typing import Final
 
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
+from quorate.control.execution.group_state import is_in_desired_state
 from quorate.control.execution.lookup import whole_number
+from quorate.control.groups.replicas import requested_node, why_not_back
 from quorate.control.queries.explain import now
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import CLOCK_DIFFERENCE_S
 from quorate.core.drills import drill_sentence
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_before_vote_removal, steps_to_accept_group
+from quorate.core.failover.replica_answers import replicated_resource
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.choose import place
@@ -21,8 +25,10 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model import keys
 from quorate.model.messages.message import with_kind
-from quorate.model.problems import Problem, error, limited_problems
-from quorate.model.resources.workload import CORE_GROUP
+from quorate.model.problems import Problem, error, limited_problems, warning
+from quorate.model.resources.workload import CORE_GROUP, should_be_online, wants_online
+
+MOST_FINDINGS: Final = 3
 
 
 def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tuple[Problem, ...]:
@@ -37,14 +43,13 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     node = whole_number(done.id)
     if node is not None:
         return _node_failure_reasons(context, done, node)
-    resource = view.resources.get(done.id)
-    group = resource.record.group if resource else done.id
-    if group == view.cluster_spec.id:
-        group = CORE_GROUP  # the change was about the cluster's own address
+    group = _group_of(view, done)
     if group not in view.groups:
         return (error("deleted_meanwhile", name=done.name),)
+    if requested_node(view, done):
+        return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
-    if not found.why_not_running:
+    if not found.why_not_running or _runs(view, group):
         return (_not_on_target(view, group, began_s),)
     name, details = found.group, _explain_command(found.group)
 
@@ -53,6 +58,38 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         return error("group_does_not_run", where=name, group=name, reason=why, steps=steps)
 
     return tuple(limited_problems(found.causes(), problem))
+
+
+def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
+    """Return what a change of a group or of a resource still waits for, if the group should run."""
+    view = context.view
+    group = _group_of(view, done)
+    if group not in view.groups or not wants_online(view.intent(group)):
+        return ()
+    if requested_node(view, done):
+        return (why_not_back(view, done, context.wall_time_s()),)
+    found = explain_group(view, group, now(context))
+    reason = "; ".join((found.waits_for if found.running or _runs(view, group) else found.findings)[:MOST_FINDINGS])
+    steps = "; ".join(found.what_would_help) or _explain_command(found.group)
+    return (
+        (warning("group_not_ready", where=found.group, group=found.group, reason=reason, steps=steps),)
+        if reason
+        else ()
+    )
+
+
+def _group_of(view: ClusterView, done: ChangeResult) -> str:
+    """Return the id of the group that a change is about. Other changes keep their own id."""
+    resource = view.resources.get(done.id)
+    group = resource.record.group if resource else done.id
+    return CORE_GROUP if group == view.cluster_spec.id else group
+
+
+def _runs(view: ClusterView, group: str) -> bool:
+    """Return True if the primary of a group runs, and all else that should. Its replicas can still have problems."""
+    spec = replicated_resource(view, group)
+    is_wanted = spec is not None and should_be_online(spec, view.intent(group))
+    return is_wanted and is_in_desired_state(view, group)
 
 
 def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tuple[Problem, ...]:

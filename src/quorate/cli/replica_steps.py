@@ -7,16 +7,16 @@ import contextlib
 import time
 from collections.abc import Callable
 from functools import partial
+from shlex import quote
 from typing import Final, Literal
 
 from quorate.cli.other_machines import say_step
 from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
-from quorate.model.problems import Refused, error
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.shown_text import listed, readable
-from quorate.runtime.tasks import start_task
-from quorate.runtime.threads import in_thread
+from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaChoice
 from quorate.schema.objects import GroupView, ReplicationView
@@ -24,6 +24,8 @@ from quorate.schema.objects import GroupView, ReplicationView
 PROGRESS_S: Final = 3.0
 POLL_S: Final = 0.25
 _ON_THE_WAY: Final = ("answered", "silent", "catching_up")
+_MOVE: Final = ""
+"""The step that moves the primary. Each other step is the name of a node whose replica restarts."""
 
 
 def replicas_of(session: Session, group: str) -> ReplicationView:
@@ -37,13 +39,7 @@ def replicas_of(session: Session, group: str) -> ReplicationView:
 def change_replica(session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]) -> ChangeResponse:
     """Restart or rebuild one replica. If that fails, the answer says why."""
     request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaChoice(node=node))
-    changed = asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
-    if changed.outcome != "failed":
-        return changed
-    state = _state(replicas_of(session, group), node)
-    return replace(
-        changed, problems=(*changed.problems, error("replica_not_back", group=group, node=node, state=state))
-    )
+    return asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
 
 
 def restart_all(session: Session, group: str) -> ChangeResponse:
@@ -51,31 +47,66 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     found = replicas_of(session, group)
     primary = next((one.node for one in found.replicas if one.role == "primary"), "")
     others = [one.node for one in found.replicas if one.node != primary and one.role != "node_down"]
-    if unfit := [one.node for one in found.replicas if one.node in others and one.role == "incomplete"]:
-        raise Refused([error("replica_not_there", where="group", group=group, node=listed(unfit))])
-    move = MoveRequest()
-    planned = session.change("POST", "groups", group, "move", body=move, preview=True)  # refuses before any restart
-    for node in others:
-        asked = session.change("POST", "groups", group, "restart-replica", body=ReplicaChoice(node=node), preview=True)
-        if asked.warnings:  # commits will wait; that is the same for each replica
-            print_problem(asked.warnings[0])
-            break
+    if stalled := [one for one in found.replicas if one.role == "stalled"]:
+        raise Refused(
+            [error("restart_with_stalled_replica", group=group, node=one.node, why=one.detail) for one in stalled]
+        )
+    # The previews refuse before any restart.
+    asked = [
+        session.change("POST", "groups", group, "restart-replica", body=ReplicaChoice(node=node), preview=True)
+        for node in others
+    ]
+    planned = session.change("POST", "groups", group, "move", body=MoveRequest(), preview=True)
+    for problem in dict.fromkeys(problem for one in asked for problem in one.warnings):
+        print_problem(problem)
     if session.preview:
         say_step(f"the replicas on {listed(others)} would restart, one after the other; then:")
         return planned
     session.wait_s = session.timeout_s
-    for node in others:
-        say_step(f"restarting the replica on {node}")
-        if (changed := change_replica(session, group, node, "restart")).outcome != "done":
+    steps = [*others, _MOVE]
+    try:
+        changed = _take_steps(session, group, primary, steps)
+    except KeyboardInterrupt:
+        print_problem(_unfinished(group, steps))
+        raise
+    if changed.outcome != "pending":
+        return changed
+    return replace(changed, problems=(*changed.problems, _unfinished(group, steps)))
+
+
+def _take_steps(session: Session, group: str, primary: str, steps: list[str]) -> ChangeResponse:
+    """Take the steps until one is not done, and return the last answer. `steps` keeps those that are not done."""
+    again = ""
+    while True:
+        if steps[0] == _MOVE:
+            say_step(f"moving the primary away from {primary}, which restarts as a replica")
+            changed = session.change("POST", "groups", group, "move", body=MoveRequest())
+            # A replica can lower a limit such as max_connections only after the primary has done so.
+            replicas = _when_all_follow(session, group).replicas if changed.outcome == "done" else ()
+            steps += [one.node for one in replicas if one.pending and one.role in {"complete", "asynchronous"}]
+            again = " again, because it could not lower a limit before"
+        else:
+            say_step(f"restarting the replica on {steps[0]}{again}")
+            changed = change_replica(session, group, steps[0], "restart")
+        if changed.outcome != "done" or len(steps) == 1:
             return changed
-    say_step(f"moving the primary away from {primary}, which restarts as a replica")
-    changed = session.change("POST", "groups", group, "move", body=move)
-    # A replica can lower a limit such as max_connections only after the primary has done so.
-    for one in _when_all_follow(session, group).replicas if changed.outcome == "done" else ():
-        if changed.outcome == "done" and one.pending and one.role in {"complete", "asynchronous"}:
-            say_step(f"restarting the replica on {one.node} again, because it could not lower a limit before")
-            changed = change_replica(session, group, one.node, "restart")
-    return changed
+        del steps[0]
+
+
+def _unfinished(group: str, steps: list[str]) -> Problem:
+    """Return a warning that names the step which goes on in the cluster, and the commands for the later steps."""
+    name, (present, *later) = quote(group), steps
+    commands = [
+        f"quorate group move {name} --wait" if step == _MOVE else f"quorate replica restart {name} --node {step} --wait"
+        for step in later
+    ]
+    advice = (
+        f"wait until it has ended: quorate replica list {name}",
+        *(f"then run: {command}" for command in commands),
+        "then see if a replica still needs a restart: quorate status",
+    )
+    step = "move of the primary" if present == _MOVE else f"restart of the replica on {present}"
+    return warning("restart_unfinished", group=group, step=step, steps="; ".join(advice))
 
 
 def _when_all_follow(session: Session, group: str) -> ReplicationView:
@@ -95,7 +126,7 @@ def _state(found: ReplicationView, node: str) -> str:
 
 async def _with_progress(request: Callable[[], ChangeResponse], own: Session, group: str, node: str) -> ChangeResponse:
     """Print each new state of the replica while the request waits. `own` is a second session, for the questions."""
-    waiting, said = start_task(in_thread(request), "change of a replica", raises=Exception), "complete"
+    waiting, said = start_thread(request, daemon=True), "complete"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_S))[0]:
             with contextlib.suppress(CallFailed, Refused):

@@ -339,7 +339,7 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     """True if the last start as primary has failed, because its members did not follow."""
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
-    """The id of the last request for which the replica has restarted, or has begun a new copy."""
+    """The id of the last request for which the replica has restarted, fails to restart, or has begun a new copy."""
 
 
 class ControlAnswer(_Message, frozen=True, tag="control_answer"):

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 from in_memory.commands_run import Command, make_group, problems_of, refused, run
 from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.groups.replicas import rebuild_replica, replica_is_back, restart_replica
+from quorate.control.groups.replicas import rebuild_replica, replica_is_back, restart_replica, why_not_back
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
+from quorate.model.problems import Refused
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.schema.groups import ReplicaChoice
 
@@ -39,10 +42,12 @@ async def test_request_needs_a_whole_replica_and_a_running_primary(world: NodeIn
         2: ReplicaRequest(id=done.operation, number=1, rebuilds=rebuilds)
     }
     await database.reports(2, complete=False)
-    assert await codes("node2") == {"replica_not_there"}
-    await database.reports(2, complete=True)
+    assert await codes("node2") == {"replica_gets_copy"}
+    await database.reports(2, problem="no room")
+    assert await codes("node2") == {"replica_copy_fails"}
+    await database.reports(2, complete=True, problem="")
     await world.put(DOWN)
-    assert await codes("node2") == {"replica_not_there"}
+    assert await codes("node2") == {"replica_node_down"}
     await world.report_states("db", {"server": "failed"})
     assert await codes("node2") == {"primary_not_running"}
 
@@ -81,10 +86,51 @@ async def test_replica_is_back_when_it_has_obeyed_and_the_primary_relies_on_it(w
 
 async def test_request_has_failed_if_its_node_is_lost_or_the_primary_changes_first(world: NodeInMemory) -> None:
     await DatabaseGroup(world).start()
-    outcome = replica_is_back(world.view, await run(world, request("node2")))
+    done = await run(world, request("node2"))
+    outcome = replica_is_back(world.view, done)
     await world.put(DOWN)
+    assert why_not_back(world.view, done, 0).code == "replica_node_down"
     assert outcome(world.view) == "failed"
     await world.put((DOWN[0], replace(DOWN[1], state="up")))
     assert outcome(world.view) == "pending"
     await world.assign("db", 3, number=2)
     assert outcome(world.view) == "failed"
+    assert why_not_back(world.view, done, 0).code == "replica_request_interrupted"
+
+
+async def test_of_two_rebuilds_at_once_only_one_is_accepted_in_strict_mode(world: NodeInMemory) -> None:
+    await DatabaseGroup(world).start(required_standbys=1)
+    both = (run(world, request(node, rebuilds=True)) for node in ("node2", "node3"))
+    (refusal,) = (one for one in await asyncio.gather(*both, return_exceptions=True) if isinstance(one, Refused))
+    assert [one.code for one in refusal.problems] == ["rebuild_stops_commits"]
+    assert len(world.view.intent(world.group_id("db")).replica_requests) == 1
+
+
+async def test_rebuilt_replica_does_not_count_until_it_has_its_copy(world: NodeInMemory) -> None:
+    """The primary still reports it as a follower."""
+    database = await DatabaseGroup(world).start(required_standbys=1)
+    done = await run(world, request("node2", rebuilds=True))
+    assert [one.code for one in (await run(world, request("node3"))).warnings] == ["commits_will_wait"]
+    await database.reports(2, request=done.operation, complete=False)
+    assert await refused(world, request("node3", rebuilds=True)) == {"rebuild_stops_commits"}
+    await database.reports(2, complete=True)
+    assert not (await run(world, request("node3", rebuilds=True))).warnings
+
+
+async def test_rebuild_of_the_last_working_replica_has_a_warning(world: NodeInMemory) -> None:
+    await DatabaseGroup(world).start()
+    assert not (await run(world, request("node2", rebuilds=True))).warnings
+    (found,) = (await run(world, request("node3", rebuilds=True))).warnings
+    assert found.code == "rebuild_of_last_replica"
+
+
+async def test_restart_fails_if_a_replica_for_which_commits_wait_does_not_start(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start(required_standbys=1)
+    await database.relies_on(1, 2)
+    done = await run(world, request("node2"))
+    await database.reports(1, followers=())
+    await database.reports(2, problem="an older problem")
+    assert replica_is_back(world.view, done)(world.view) == "pending"
+    await database.reports(2, request=done.operation, is_exact=False, problem="no memory")
+    assert replica_is_back(world.view, done)(world.view) == "failed"
+    assert why_not_back(world.view, done, 0).what.endswith("does not follow the primary again: no memory")

@@ -122,3 +122,31 @@ async def test_console_does_not_say_that_all_is_served_while_commits_wait(world:
     assert served(cluster_status(world)).words == "All served"
     await database.reports(1, followers=())
     assert served(cluster_status(world)).words == "has commits that wait for replicas"
+
+
+async def test_what_if_counts_no_stalled_replica_after_the_loss_of_the_primary(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start(required_standbys=1)
+    for node in (1, 2, 3):
+        await database.reports(node, position=(1, 9), highest=(1, 9))
+    assert "commits" not in "\n".join(plain_lines(page_of(await node_loss(world, "node1"))))
+    await database.relies_on(1, 2)
+    await database.details(3, stall="it is paused")
+    text = "\n".join(plain_lines(page_of(await node_loss(world, "node1"))))
+    assert "but commits then wait" in text
+    assert "only node2 has a replica of resource server that is not stalled" in text
+
+
+async def test_status_does_not_say_that_a_replica_with_a_whole_copy_is_being_copied(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    await database.relies_on(1)
+    await database.reports(3, problem="it cannot start")
+    (found,) = (one for one in cluster_status(world).problems if one.code == "replicas_not_ready")
+    assert found.what.endswith("because node2 must first catch up with the primary")
+
+
+async def test_replicas_with_problems_share_one_remedy_which_the_console_shows_once(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    for node in (2, 3):
+        await database.reports(node, problem="it lacks a slot")
+    first, second = (one.remedy for one in cluster_status(world).problems if one.code == "replica_fails")
+    assert first == second

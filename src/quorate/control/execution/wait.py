@@ -20,7 +20,7 @@ from quorate.control.execution.group_state import (
 )
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.first_data import waits_for_first_data
+from quorate.core.failover.first_data import first_data_fail, waits_for_first_data
 from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.placement.choose import place
@@ -322,6 +322,8 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
         return False  # the owner has not seen the latest request yet, so the failure is older
     if (why := waits_for_first_data(view, assignment)) is not None and why.code == "data_on_several_nodes":
         return True  # only a person can choose between them
+    if first_data_fail(view, assignment):
+        return True
     fact = view.fact(assignment)
     if fact is None:
         return False

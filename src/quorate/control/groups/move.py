@@ -6,6 +6,8 @@ wait (`core.failover.moves`).
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.lookup import find_group, find_node, require
@@ -13,13 +15,16 @@ from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import group_locked_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.commits import missing_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
+from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.placement.choose import objection, place
+from quorate.core.placement.replicas import primary_runs
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error
-from quorate.model.resources.workload import Move
+from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.resources.workload import GroupSpec, Move
 from quorate.schema.groups import MoveRequest
 
 
@@ -72,7 +77,7 @@ def move_group(
         queue=request.queue,
     )
     detail = f"to {target.name}" if target else "to the best node"
-    return change_group_intent(
+    change = change_group_intent(
         view,
         spec,
         replace(intent, move=move),
@@ -82,6 +87,25 @@ def move_group(
         left=assignment.owner if assignment is not None else 0,
         detail=detail,
     )
+    warnings = tuple(_database_warnings(view, spec, move.to, change_context))
+    return replace(change, answer=replace(change.answer, warnings=warnings))
+
+
+def _database_warnings(
+    view: ClusterView, group: GroupSpec, to: int, change_context: ChangeContext
+) -> Iterator[Problem]:
+    """Yield the problem of a running primary, such as slots that a move loses, and if commits would wait afterwards."""
+    spec = replicated_resource(view, group.id)
+    if spec is None or not primary_runs(view, spec):
+        return
+    owner = view.assignments[group.id].record.owner
+    if (fact := present_facts(view, spec.id).get(owner)) is not None and fact.problem:
+        yield warning("moved_primary_has_problem", where="group", group=group.name, why=fact.problem)
+    if not to:
+        best = place(PlacementState(view, change_context.at_s), group, "move", without=frozenset({owner})).best
+        to = best.node if best is not None else 0
+    if to and missing_after_move(view, spec, to) and not change_context.preview:  # the steps of a preview say that
+        yield warning("commits_will_wait", where="group", group=group.name)
 
 
 def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:

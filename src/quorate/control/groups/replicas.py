@@ -11,14 +11,17 @@ from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.commits import counting_replicas, missing_after
-from quorate.core.explain.replicas import describe_replicas
+from quorate.core.explain.commits import counting_replicas, lasting_replicas
+from quorate.core.explain.remedies import steps_to_bring_node_up
+from quorate.core.explain.replicas import DescribedReplica, describe_replicas, failing_replicas
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
-from quorate.core.placement.replicas import primary_runs
+from quorate.core.placement.replicas import primary_runs, replicas_at_work
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.resources.replication import ReplicaRequest, ReplicaRole
+from quorate.model.resources.replication import ReplicaRequest
+from quorate.model.resources.workload import GroupSpec
+from quorate.model.shown_text import readable
 from quorate.schema.groups import ReplicaChoice
 
 
@@ -43,33 +46,32 @@ def _request(
     group, node = find_group(view, name, problems), find_node(view, request.node, problems, "node")
     if group is None or node is None:
         raise Refused(problems)
-    spec, assignment, role = (
-        replicated_resource(view, group.id),
-        assignment_of(view, group.id),
-        _role(view, group.id, node.node),
-    )
+    spec, assignment = replicated_resource(view, group.id), assignment_of(view, group.id)
     if spec is None:
         raise Refused([error("nothing_replicated", where="group", group=group.name)])
     if assignment is None or not primary_runs(view, spec):
         raise Refused([error("primary_not_running", where="group", group=group.name)])
-    match role:
-        case None:
-            raise Refused([error("node_without_replica", where="node", group=group.name, node=node.name)])
-        case "primary":
-            raise Refused([error("replica_is_primary", where="node", group=group.name, node=node.name)])
-        case "node_down" | "incomplete":
-            raise Refused([error("replica_not_there", where="node", group=group.name, node=node.name)])
-        case _:
-            pass
-    counting = counting_replicas(view, spec)
-    if node.node in counting and missing_after(view, spec, node.node):
+    replica = _described(view, group.id, node.node)
+    if replica is None:
+        raise Refused([error("node_without_replica", where="node", group=group.name, node=node.name)])
+    if replica.role == "primary":
+        raise Refused([error("replica_is_primary", where="node", group=group.name, node=node.name)])
+    if replica.role in {"node_down", "incomplete"}:
+        raise Refused([_not_there(view, group, node.node, replica, change_context.at_s)])
+    # The change guards the intent with the stored requests. So of two requests at once, the second sees the first.
+    left = len(lasting_replicas(view, spec) - {node.node})
+    if node.node in counting_replicas(view, spec) and left < spec.required_standbys:
         if rebuilds:
-            resource, left = view.resource_name(spec), len(counting) - 1
+            resource = view.resource_name(spec)
             stops = error(
                 "rebuild_stops_commits", where="node", group=group.name, node=node.name, resource=resource, left=left
             )
             raise Refused([stops])
         problems.append(warning("commits_will_wait", where="node", group=group.name))
+    if rebuilds and change_context.preview:
+        problems.append(warning("rebuild_replaces_data", where="node", group=group.name, node=node.name))
+    if rebuilds and not replicas_at_work(view, spec) - {node.node, assignment.owner}:
+        problems.append(warning("rebuild_of_last_replica", where="node", group=group.name, node=node.name))
     intent = view.intent(group.id)
     stored = ReplicaRequest(id=change_context.audit_id, number=assignment.number, rebuilds=rebuilds)
     wanted = replace(intent, replica_requests={**intent.replica_requests, node.node: stored})
@@ -79,9 +81,30 @@ def _request(
     return replace(change, answer=replace(change.answer, warnings=tuple(problems)))
 
 
-def _role(view: ClusterView, group: str, node: int) -> ReplicaRole | None:
+def _described(view: ClusterView, group: str, node: int) -> DescribedReplica | None:
     found = describe_replicas(view, group)
-    return next((one.role for one in found.replicas if one.node == node_name(view, node)), None) if found else None
+    return next((one for one in found.replicas if one.node == node_name(view, node)), None) if found else None
+
+
+def _problem_of(view: ClusterView, group: str, node: int) -> str:
+    spec = replicated_resource(view, group)
+    return dict(failing_replicas(view, spec)).get(node, "") if spec is not None else ""
+
+
+def _not_there(view: ClusterView, group: GroupSpec, node: int, replica: DescribedReplica, wall_s: float) -> Problem:
+    """Return the problem of a replica whose node is down, or that has no whole copy."""
+    if replica.role == "node_down":
+        steps = "; ".join(steps_to_bring_node_up(view, node, wall_s))
+        return error("replica_node_down", where="node", group=group.name, node=replica.node, steps=steps)
+    if why := _problem_of(view, group.id, node):
+        return error("replica_copy_fails", where="node", group=group.name, node=replica.node, why=why)
+    return error("replica_gets_copy", where="node", group=group.name, node=replica.node)
+
+
+def requested_node(view: ClusterView, done: ChangeResult) -> int:
+    """Return the node whose replica this change restarts or rebuilds; 0 if it is another kind of change."""
+    requests = view.intent(done.id).replica_requests
+    return next((node for node, request in requests.items() if request.id == done.operation), 0)
 
 
 def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
@@ -89,16 +112,32 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
 
     def check(view: ClusterView) -> Outcome:
         requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
-        node = next((node for node, request in requests.items() if request.id == done.operation), 0)
-        spec = replicated_resource(view, done.id)
+        node, spec = requested_node(view, done), replicated_resource(view, done.id)
         fact = present_facts(view, spec.id).get(node) if spec is not None else None
-        if fact is None or assignment is None:
+        replica = _described(view, done.id, node)
+        if fact is None or assignment is None or replica is None:
             return "failed"
         if fact.request != done.operation:
             return "pending" if assignment.number == requests[node].number else "failed"
-        role = _role(view, done.id, node)
-        if role == "stalled" or (role == "incomplete" and fact.problem):
-            return "failed"
-        return "done" if role in {"complete", "asynchronous", "primary"} and fact.is_exact else "pending"
+        if replica.role in {"complete", "asynchronous", "primary"}:
+            return "done" if fact.is_exact else "pending"
+        return "failed" if replica.role == "stalled" or fact.problem else "pending"
 
     return check
+
+
+def why_not_back(view: ClusterView, done: ChangeResult, wall_s: float) -> Problem:
+    """Return why the request for a replica has failed, or how far it is."""
+    node, group = requested_node(view, done), view.groups[done.id].record
+    name, replica = node_name(view, node), _described(view, group.id, node)
+    if replica is None:
+        return error("node_without_replica", where="node", group=group.name, node=name)
+    if replica_is_back(view, done)(view) != "failed":
+        state = f"{readable(replica.role)}: {replica.detail}".removesuffix(": ")
+        return warning("replica_request_goes_on", where="node", group=group.name, node=name, state=state)
+    why = _problem_of(view, group.id, node)
+    if replica.role == "node_down" or (replica.role == "incomplete" and why):
+        return _not_there(view, group, node, replica, wall_s)
+    if why:
+        return error("replica_not_back", where="node", group=group.name, node=name, why=why)
+    return error("replica_request_interrupted", where="node", group=group.name, node=name)

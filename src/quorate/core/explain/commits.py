@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.replicas import policy_of, primary_runs, replica_nodes, report_of_primary
+from quorate.core.placement.replicas import policy_of, primary_runs, replica_nodes, replicas_at_work, report_of_primary
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceSpec
@@ -24,6 +24,20 @@ def counting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     primary = report_of_primary(view, spec)
     followers = set(primary.followers if primary is not None else ()) & view.authority.up().keys()
     return policy_of(view, spec).eligible(followers)
+
+
+def lasting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+    """Return the replicas that count now, and will still count when the stored requests of people are carried out."""
+    return counting_replicas(view, spec) & replicas_at_work(view, spec)
+
+
+def missing_after_move(view: ClusterView, spec: ResourceSpec, target: int) -> int:
+    """Return how many replicas the next primary would lack for its commits, if the present primary follows it."""
+    if not primary_runs(view, spec):
+        return 0
+    owner = view.assignments[spec.group].record.owner
+    following = policy_of(view, spec).eligible({owner, *lasting_replicas(view, spec)} - {target})
+    return max(spec.required_standbys - len(following), 0)
 
 
 def missing_after(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:

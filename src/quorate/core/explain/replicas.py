@@ -9,7 +9,14 @@ from __future__ import annotations
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import counting_replicas, missing_after, waiting_commits
 from quorate.core.failover.replica_answers import present_facts, replica_answers, replicated_resource
-from quorate.core.placement.replicas import has_replica, policy_of, primary_runs, replica_obstacle, report_of_primary
+from quorate.core.placement.replicas import (
+    has_replica,
+    is_stalled,
+    policy_of,
+    primary_runs,
+    replica_obstacle,
+    report_of_primary,
+)
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import AGENT_TYPES, NO_DETAILS, Lag, ReplicaRole, ReplicationRecord, Setting
@@ -80,14 +87,13 @@ def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
 
 def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
     """Return each node whose replica makes no progress although the primary runs, with the reason."""
-    known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
-    if known is None or assignment is None or not primary_runs(view, spec):
+    assignment = view.assignments.get(spec.group)
+    if assignment is None or not primary_runs(view, spec):
         return ()
     return tuple(
         (node, fact.problem or fact.details.stall)
         for node, fact in sorted(present_facts(view, spec.id).items())
-        if node != assignment.record.owner and has_replica(view, spec, node)
-        if fact.details.stall or (fact.problem and not known.record.relies_on(node))
+        if node != assignment.record.owner and has_replica(view, spec, node) and is_stalled(view, spec, node)
     )
 
 

@@ -58,6 +58,18 @@ def creates_first_data(view: ClusterView, spec: ResourceSpec) -> bool:
     return why is None or (why.code == "data_unknown" and view.authority.up().keys() >= {*possible_nodes(view, spec)})
 
 
+def first_data_fail(view: ClusterView, now: Assignment) -> bool:
+    """Return True if the owner cannot create the first data, and has said so since a person's last change."""
+    spec = replicated_resource(view, now.group)
+    if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
+        return False
+    fact, intent = present_facts(view, spec.id).get(now.owner), view.intents.get(now.group)
+    if fact is None or not fact.problem or first_data_obstacle(view, spec, now.owner) is not None:
+        return False
+    changed = max(view.resources[spec.id].revision, intent.revision if intent is not None else 0)
+    return view.replicas[spec.id][now.owner].revision > changed
+
+
 def go_to_first_data(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:

@@ -8,7 +8,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_after
 from quorate.core.failover.decision import NewPrimary
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
-from quorate.core.placement.replicas import has_replica, is_far_behind, lag_of, report_of_primary
+from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, report_of_primary
 from quorate.core.replication.choice import missing_answers
 from quorate.model import keys
 from quorate.model.base import Value, replace
@@ -59,5 +59,5 @@ def delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
             state = "it is stalled" if facts[node].details.stall or lag is None else f"it is {lag.text} behind"
             yield Reason(code="failover_waits_for_replica", node=node, subject=spec.name, detail=state)
     setting = chosen.record.durability[-1].setting
-    if len(setting.members) < setting.copies:
+    if sum(not is_stalled(view, spec, node) for node in setting.members) < spec.required_standbys:
         yield Reason(code="commits_wait_afterwards", subject=spec.name)

@@ -1,9 +1,9 @@
 """Sort the nodes that may own a group: the first rule by which two nodes differ decides which is better.
 
-Every rule that applies to the group gives each node a number; a lower number is better. The order of the rules is: kept
-apart, kept together, away from the primary, preferred owners, site, last owner, spread, fault domains, capacity or
-number of groups, number of the node. Because the number of the node decides at last, the same input always gives the
-same result.
+Every rule that applies to the group gives each node a number; a lower number is better. The order of the rules is: no
+stalled replica, kept apart, kept together, away from the primary, preferred owners, site, last owner, spread, fault
+domains, capacity or number of groups, number of the node. Because the number of the node decides at last, the same
+input always gives the same result.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import Literal
 from quorate.core.occupancy import APART, SPREAD
 from quorate.core.placement.filters import apart_conflict, companions, enforced_apart
 from quorate.core.placement.readers import has_primary, reads_replicas
+from quorate.core.placement.replicas import is_stalled
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec, Reason
@@ -48,7 +49,11 @@ def preferred_order(group: GroupSpec, mode: Mode, owner: int) -> tuple[int, ...]
 
 def rules(placement_state: PlacementState, group: GroupSpec, nodes: list[int], mode: Mode, owner: int) -> list[Rule]:
     """Return the rules that sort the nodes for `group`, in the order in which they are compared."""
-    found: list[Rule] = []
+    found = [
+        Rule([is_stalled(placement_state.view, spec, node) for node in nodes], partial(_stalled, spec.name))
+        for spec in placement_state.view.resources_of.get(group.id, {}).values()
+        if spec.is_replicated
+    ]
     if group.anti_affinity_class_names and not enforced_apart(placement_state, group):
         found.append(
             Rule(
@@ -119,6 +124,10 @@ def groups_without(placement_state: PlacementState, group: GroupSpec, nodes: lis
     own, load = placement_state.occupancy.share(group.id), placement_state.occupancy.load
     here = own.node if own is not None else 0
     return [load(node).groups - (node == here) for node in nodes]
+
+
+def _stalled(resource: str, node: int, number: int) -> Reason:
+    return Reason(code="replica_behind" if number else "replica_not_stalled", node=node, subject=resource)
 
 
 def _owned(node: int, number: int) -> Reason:

@@ -77,6 +77,30 @@ def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return (fact is not None and bool(fact.record.details.stall)) or (lag is not None and lag.is_large)
 
 
+def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
+    """Return True if the replica of a node makes no progress, or has a problem and is not relied on."""
+    known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
+    if known is None or fact is None:
+        return False
+    return bool(fact.record.details.stall or (fact.record.problem and not known.record.relies_on(node)))
+
+
+def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+    """Return the nodes that are up with a whole copy, unless it is stalled, or about to restart or be rebuilt."""
+    known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
+    if known is None or assignment is None:
+        return frozenset()
+    requests = view.intent(spec.group).replica_requests
+    valid = {node: one.id for node, one in requests.items() if one.number == assignment.record.number}
+    return frozenset(
+        node
+        for node, fact in view.replicas.get(spec.id, {}).items()
+        if node in view.authority.up() and has_replica(view, spec, node) and not is_stalled(view, spec, node)
+        if node not in known.record.incomplete and not fact.record.needs_copy(known.record.data)
+        if node not in valid or valid[node] == fact.record.request
+    )
+
+
 def primary_runs(view: ClusterView, spec: ResourceSpec) -> bool:
     """Return True if a replicated resource is online, and its group is not moving."""
     known = view.assignments.get(spec.group)

@@ -128,21 +128,67 @@ PROBLEMS: Final[Messages] = {
         cause="Clients use this server, and the other replicas follow it.",
         remedy="move the primary first, which also restarts this server: quorate group move {group!q} --wait",
     ),
-    "replica_not_there": Message(
-        "group {group} has no whole replica on {node} now",
-        cause="The node is down, or its replica is still getting a copy. It then starts with the present settings.",
+    "replica_node_down": Message(
+        "{node!n} is down, so its replica of group {group} does not run",
+        cause="A replica runs only while its node is up. It then starts with the present settings.",
+        remedy="{steps:start the node}",
+    ),
+    "replica_gets_copy": Message(
+        "the replica of group {group} on {node!n} is getting a new copy",
+        cause="The replica has no whole copy yet. It then starts with the present settings.",
         remedy="wait until the replica is complete: quorate replica list {group!q}",
+    ),
+    "replica_copy_fails": Message(
+        "the replica of group {group} on {node!n} cannot get its new copy: {why}",
+        cause="The last attempts to copy the data have failed. The primary is not affected.",
+        remedy="correct the cause; the node tries again by itself within 5 minutes: quorate replica list {group!q}",
+    ),
+    "rebuild_replaces_data": Message(
+        "the data of group {group} on {node!n} would be deleted, and replaced by a new copy from the primary",
+        cause="This is the preview of a rebuild. Until the copy is complete, the group cannot fail over to this node.",
+    ),
+    "rebuild_of_last_replica": Message(
+        "group {group} has no working replica besides {node!n}; during the copy, only the primary has all data",
+        cause="The other replicas are down, stalled or incomplete, or there are none. If the primary is lost during "
+        "the copy, no node can take over without a loss.",
+        remedy="keep the primary running until the copy is complete: quorate replica list {group!q}",
+    ),
+    "restart_with_stalled_replica": Message(
+        "the replicas of group {group} were not restarted, because the one on {node!n} is stalled: {why}",
+        cause="While a working replica restarts, the primary needs the others.",
+        remedy="correct the cause, or first restart only this one: quorate replica restart {group!q} --node {node} "
+        "--wait",
+    ),
+    "restart_unfinished": Message(
+        "the {step:STEP} goes on in the cluster, but no further step of the restart of group {group} will begin",
+        cause="The command was interrupted, or its time was over. The command starts each step, not the cluster.",
+        remedy="{steps:wait until this step has ended, then run the commands for the remaining steps}",
+    ),
+    "replica_request_goes_on": Message(
+        "the cluster goes on with the replica on {node!n}; now it is {state}",
+        cause="The time of the command was over before the replica had restarted, or had its new copy.",
+        remedy="see how far it is: quorate replica list {group!q}",
+    ),
+    "replica_request_interrupted": Message(
+        "{node!n} has restarted, or the primary of group {group} has changed, before the replica was back",
+        cause="A request to restart or rebuild a replica holds only as long as the primary stays the same.",
+        remedy="see the replicas, and repeat the command if needed: quorate replica list {group!q}",
+    ),
+    "moved_primary_has_problem": Message(
+        "the primary of group {group} reports a problem: {why}",
+        cause="The problem can matter for a move. For example, logical slots may exist only on this primary.",
     ),
     "rebuild_stops_commits": Message(
         "commits in group {group} would wait until {node!n} has its new copy",
-        cause="Without this replica, fewer replicas follow than the property `required_standbys` demands.",
+        cause="Without this replica, fewer replicas follow than the property `required_standbys` demands. "
+        "A replica that somebody restarts or rebuilds does not count.",
         remedy="wait until another replica is complete, or allow fewer copies meanwhile: "
         "quorate resource set {resource!q} required_standbys={left}",
     ),
     "replica_not_back": Message(
-        "the replica on {node!n} does not follow the primary again; it is {state}",
-        cause="The replica has a problem, its node was lost, or the primary has changed meanwhile.",
-        remedy="correct the cause and repeat the command; see the replicas: quorate replica list {group!q}",
+        "the replica on {node!n} does not follow the primary again: {why}",
+        cause="The replica cannot start, or makes no progress. The primary is not affected.",
+        remedy="correct the cause; the node tries again by itself: quorate replica list {group!q}",
     ),
     "nothing_to_cancel": Message(
         "group {group} is not moving",

@@ -301,6 +301,10 @@ REASONS: Final[Messages] = {
         cause="While a group moves, clients wait until the next primary has every change. So a planned move begins "
         "only when the replica has nearly all changes.",
     ),
+    "replica_not_stalled": Message(
+        "only {node} has a replica of resource {subject:RESOURCE} that is not stalled",
+        cause="A stalled replica probably lacks changes, so its node comes last.",
+    ),
     "replica_incomplete": Message(
         "the replica of resource {subject:RESOURCE} on {node} is not complete",
         cause="The replica gets a copy of all data. Then the group can run there.",

@@ -107,6 +107,11 @@ PROBLEMS: Final[Messages] = {
         remedy="to continue the drain or eviction: {steps:start or resume a node that can run the group, or add a "
         "node to the possible owners of its resources}",
     ),
+    "group_not_ready": Message(
+        "group {group} is not ready yet: {reason}",
+        cause="The change was made, but the time of the command was over before it took effect. The cluster goes on.",
+        remedy="{steps:see what helps: quorate explain group GROUP}",
+    ),
     "group_does_not_run": Message(
         "group {group} does not run: {reason}",
         cause='The change was made, but the group does not run. Under "Reasons", this page explains each '

@@ -139,7 +139,7 @@ PROBLEMS: Final[Messages] = {
         remedy="try the new values at a good time: quorate resource restart {resource!q} --wait",
     ),
     "replicas_not_ready": Message(
-        "no other node can take over group {group} yet, because its data are still being copied to {nodes}",
+        "no other node can take over group {group} yet, because {nodes} must first catch up with the primary",
         cause="A node can take over a replicated database only when its replica has caught up with the primary.",
         remedy="wait, and see how far the replicas are: quorate explain group {group!q}",
     ),
@@ -147,7 +147,7 @@ PROBLEMS: Final[Messages] = {
         "the replica of resource {resource} on {node!n} has a problem: {why}",
         cause="The node cannot create the data, copy them, follow the primary or say what it has. Or a setting of the "
         "database lets the primary lose changes.",
-        remedy="correct the cause; {node!n} checks again every second",
+        remedy="correct the cause; the node checks again every second",
     ),
     "replica_stalled": Message(
         "the replica of resource {resource} on {node!n} makes no progress: {why}",

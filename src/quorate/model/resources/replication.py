@@ -174,7 +174,7 @@ class ReplicaFact(Value, frozen=True, kw_only=True):
     """What has been wrong with the replica for some seconds, such as a step that fails. Empty if nothing is."""
     details: ReplicaDetails = NO_DETAILS
     request: str = ""
-    """The id of the last `ReplicaRequest` for which the replica has restarted, or has begun a new copy."""
+    """The id of the last `ReplicaRequest` for which the replica has restarted, fails to, or has begun a new copy."""
     fits: bool = True
     """False if the primary cannot continue the data of this replica."""
     followers: tuple[int, ...] = ()

@@ -304,6 +304,9 @@ class HostedReplica:
             await self._remember(data=position.data)
             if self._changed.is_set():
                 return
+        request = self._remembered.request
+        if self._stopped_for is not None and self._problem and not self._awaits_copy:  # a restart that fails
+            request, details = self._stopped_for.id, replace(details, stall=self._problem)
         self._last_report = ReplicaReport(
             resource_id=self._resource_id,
             number=self._remembered.number,
@@ -322,6 +325,6 @@ class HostedReplica:
             problem=self._problem or (trouble if self._troubled_reports >= FAILURES_REPORTED else ""),
             is_not_followed=self._is_not_followed,
             details=details,
-            request=self._remembered.request,
+            request=request,
         )
         self._host.report_replica(self._last_report)
