@@ -60,7 +60,9 @@ def test_status_of_a_new_cluster_shows_votes_timings_and_nodes(line: CommandLine
 
 def test_group_and_its_resources_are_listed_with_state_and_owner(line: CommandLine) -> None:
     make_web(line)
-    assert line.run("group", "start", "web", "--wait", "--timeout", "0", status=3) == "web: not complete yet\n"
+    pending = line.run("group", "start", "web", "--wait", "--timeout", "0", status=3)
+    assert pending.startswith("warning: group web is not ready yet: the owner has not reported")
+    assert pending.endswith("\nweb: not complete yet\n")
     line.do(line.world.report_desired_states("web"))
     assert line.run("group", "start", "web", "--wait") == "web: no change needed\n"
     assert line.run("group", "list") == golden(
