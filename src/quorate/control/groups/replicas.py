@@ -119,6 +119,8 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
             return "failed"
         if fact.request != done.operation:
             return "pending" if assignment.number == requests[node].number else "failed"
+        if fact.details.start_fault and not requests[node].rebuilds:
+            return "failed"
         if replica.role in {"complete", "asynchronous", "primary"}:
             return "done" if fact.is_exact else "pending"
         return "failed" if replica.role == "stalled" or fact.problem else "pending"
@@ -138,6 +140,10 @@ def why_not_back(view: ClusterView, done: ChangeResult, wall_s: float) -> Proble
     why = _problem_of(view, group.id, node)
     if replica.role == "node_down" or (replica.role == "incomplete" and why):
         return _not_there(view, group, node, replica, wall_s)
+    spec = replicated_resource(view, group.id)
+    fact = present_facts(view, spec.id).get(node) if spec is not None else None
+    if fact is not None and fact.details.start_fault:
+        return error("replica_keeps_settings", where="node", group=group.name, node=name, why=fact.details.start_fault)
     if why:
         return error("replica_not_back", where="node", group=group.name, node=name, why=why)
     return error("replica_request_interrupted", where="node", group=group.name, node=name)

@@ -185,6 +185,11 @@ PROBLEMS: Final[Messages] = {
         remedy="wait until another replica is complete, or allow fewer copies meanwhile: "
         "quorate resource set {resource!q} required_standbys={left}",
     ),
+    "replica_keeps_settings": Message(
+        "the restart on {node!n} has failed: {why}",
+        cause="The server did not start with the new settings, so it has started with its former ones.",
+        remedy="correct the settings, and repeat the command; see the replicas: quorate replica list {group!q}",
+    ),
     "replica_not_back": Message(
         "the replica on {node!n} does not follow the primary again: {why}",
         cause="The replica cannot start, or makes no progress. The primary is not affected.",
