@@ -61,9 +61,12 @@ async def test_secret_of_a_built_in_type_is_hidden_once_it_was_read(kind: str, d
     """A list must say by its form which part of each entry is the secret."""
     is_list = definition.kind is PropertyKind.STRINGS
     assert (definition.form is PropertyForm.ENVIRONMENT) == is_list
-    host, spec = QuietHost(KEYS), opened(kind, {}, {definition.name: ["anna=hush-7"] if is_list else "hush-7"})
+    host, spec = (
+        QuietHost(KEYS),
+        opened(kind, {}, {definition.name: ["anna=hush77hush77"] if is_list else "hush77hush77"}),
+    )
     await Instance(spec, find_type(kind), {}, host)._context.secret(definition.name)
-    line = LogRecord("r", "info", "anna has hush-7", 0.0)
+    line = LogRecord("r", "info", "anna has hush77hush77", 0.0)
     assert host.known_secrets.hide_in_report(line) == LogRecord("r", "info", "anna has ***", 0.0)
 
 
