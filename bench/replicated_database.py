@@ -49,8 +49,8 @@ listen_port = 5432
 unix_socket_dir =
 auth_type = any
 pool_mode = transaction
-server_login_retry = 0.1
-server_connect_timeout = 0.5
+server_login_retry = 0.5
+server_connect_timeout = 1
 """
 """The last two settings are those of docs/howto/replicated-databases.md."""
 
