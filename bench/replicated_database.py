@@ -127,8 +127,8 @@ class Database(ABC):
 
     def _works_since(self, acted_s: float) -> bool:
         """Return True if commits are acknowledged now, and the fault was at least a second ago."""
-        commits = database_prober.read(self._record)
-        return boot_time_s() - acted_s > 1.0 and commits[-1].at_s > boot_time_s() - 0.2
+        now_s = boot_time_s()  # after many runs, reading the record takes longer than the time below
+        return now_s - acted_s > 1.0 and database_prober.read(self._record)[-1].at_s > now_s - 0.2
 
     def _create_table(self) -> None:
         statement = "CREATE TABLE IF NOT EXISTS written (number bigint PRIMARY KEY); "
