@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import shutil
+import subprocess
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -28,6 +29,7 @@ from servers.postgresql_programs import PROGRAMS, programs_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import Lag
 from quorate.resources.postgresql import changes, copies, lag, slots
+from quorate.resources.postgresql.disk_check import WRITE
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.server import USUAL_SOCKETS
 from quorate.sdk.replicated_type import Promotion
@@ -460,3 +462,16 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
     async with asyncio.timeout(LIMIT_S):
         while await ask(1, "SELECT slot_name FROM pg_replication_slots") != "shop\n":
             await ask_as_host(first)
+
+
+def test_interrupted_check_of_a_disk_leaves_no_foreign_file_in_a_tablespace(tmp_path: Path) -> None:
+    """After a power loss, such a file kept the former primary from getting a new copy."""
+    data, space = tmp_path / "data", tmp_path / "space"
+    for folder in (data / "pg_tblspc", space / "PG_15_1"):
+        folder.mkdir(parents=True)
+    (data / "PG_VERSION").write_text("15\n")
+    (data / "pg_tblspc/7").symlink_to(space)
+    subprocess.run(("sh", "-c", f"rm() {{ :; }}; {WRITE}", "sh", data), check=True)
+    assert [path.parent.name for path in space.rglob("pgsql_tmp*")] == ["PG_15_1"]
+    subprocess.run(("sh", "-c", WRITE, "sh", data), check=True)
+    assert list(tmp_path.rglob("pgsql_tmp*")) == []

@@ -19,12 +19,15 @@ INTERVAL_S: Final = 5.0
 NO_LIMIT_MS: Final = 7 * 24 * 3600 * 1000
 """A program that waits for a disk cannot be killed anyway."""
 WRITE: Final = """cd "$1" || exit 0
-for folder in . pg_wal pg_tblspc/*; do
+for folder in . pg_wal pg_tblspc/*/PG_"$(cat PG_VERSION)"_*; do
     [ -d "$folder" ] || continue
-    dd if=PG_VERSION of="$folder/pgsql_tmp.quorate" conv=fsync status=none
-    rm -f "$folder/pgsql_tmp.quorate"
+    { rm -f "$folder/pgsql_tmp.quorate"; dd if=PG_VERSION conv=fsync status=none; } > "$folder/pgsql_tmp.quorate"
 done"""
-"""Programs that copy the database leave out files whose names begin with pgsql_tmp."""
+"""Removes each file before it writes to it, so that a power loss seldom leaves one.
+
+Programs that copy the database leave out files whose names begin with pgsql_tmp. In a tablespace, the file lies in the
+subfolder of the database, because a new copy deletes nothing else.
+"""
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
 """A full disk is not among them, because `FullDisk` judges it."""
 
