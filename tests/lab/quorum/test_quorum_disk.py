@@ -161,6 +161,8 @@ def test_other_node_takes_the_disk_and_goes_on_alone_if_only_the_disk_votes(clus
     until("the other node has the disk", lambda: cluster.holder(on=other) == other, LIMIT_S)
     quorate_output(lab, other, "group", "create", "written-alone")
     check_nothing_lost({"only-on-the-disk"} - group_names(shown(lab, "group", "list", on=other)))
+    # Otherwise the next test could take the node for one that has already returned.
+    until("the loss is recorded", lambda: node_states(lab, on=other).get(f"node{holder}") == "down", LIMIT_S)
 
 
 @pytest.mark.soak
