@@ -145,6 +145,7 @@ async def test_restore_can_be_repeated_and_taken_back(replicas: Replicas) -> Non
     await write(1, 2)
     await first.offline()
     await replicas.promote(1, 2)  # the restore ends in a file that the next timeline has copied
+    await ask(1, "SELECT pg_sleep(1)")  # backups end at whole seconds
     time_s = await write(1, 3)
     await write(1, 4)
     await keep_repository(first)
