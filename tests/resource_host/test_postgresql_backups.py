@@ -107,10 +107,11 @@ async def as_postgres(folder: Path, command: str) -> None:
 
 
 async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archived(replicas: Replicas) -> None:
-    use_repository(replicas, copy_from_backup=True)
+    repository = use_repository(replicas, copy_from_backup=True)
     data = await begin(replicas, 2)
     assert "restored from a backup" in lines_of(replicas[2])
-    await stop_archiver(1)
+    unfinished = f"%f-{'0' * 40}.lz4.pgbackrest.tmp"  # pgBackRest leaves such a file if it is killed
+    await stop_archiver(1, f"cd {repository}/archive/main/*/0000000100000000 && touch {unfinished}; false")
     await write(1, 1, ends_file=True)
     await write(1, 2)
     await problem_with(replicas[1], "the archive does not take the log")

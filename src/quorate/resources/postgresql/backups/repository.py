@@ -122,9 +122,10 @@ class Repository:
         return read_catalog(await self.run("--repo=1", "--output=json", "--log-level-console=error", *only, "info"))
 
     async def archived(self, database: Database, folder: str = "") -> list[str]:
-        """Return the names in the archive of a database, or in one of its folders."""
+        """Return the names in the archive of a database, or in one of its folders, without unfinished files."""
         path = f"archive/{self._stanza}/{database.archive}/{folder}".rstrip("/")
-        return (await self.run("--repo=1", "--log-level-console=error", "repo-ls", path)).split()
+        names = (await self.run("--repo=1", "--log-level-console=error", "repo-ls", path)).split()
+        return [name for name in names if not name.endswith(".tmp")]
 
     async def history(self, database: Database, timeline: int) -> History:
         """Return the history of a timeline. It has no ancestors if the archive has no file for it."""
