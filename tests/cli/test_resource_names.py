@@ -200,7 +200,8 @@ def test_two_databases_cannot_have_the_same_data_folder(twins: CommandLine) -> N
     twins.run(*create, "web")
     assert "resource web/db already keeps its data in /var/lib/" in twins.run(*create, "wiki", status=2)
     twins.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
-    assert "data_folder_in_use" in twins.run("resource", "set", "wiki/db", "data_folder=", status=2)
+    untried = "--ignore-agent"  # the other nodes of this cluster cannot try the values
+    assert "data_folder_in_use" in twins.run("resource", "set", "wiki/db", "data_folder=", untried, status=2)
 
 
 def test_list_goes_on_after_a_resource_with_its_group(twins: CommandLine) -> None:
