@@ -41,7 +41,7 @@ from quorate.lab.type_check.replicas import ReplicaTrial
 from quorate.runtime.clock import boot_time_s
 
 SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))
-SECONDS = float(os.environ.get("QUORATE_TEST_FAULT_SECONDS", "450"))
+SECONDS = float(os.environ.get("QUORATE_TEST_FAULT_SECONDS", "600"))
 LIMIT_S = 120.0
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(SECONDS + 5 * LIMIT_S)]
