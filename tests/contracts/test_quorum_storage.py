@@ -313,7 +313,7 @@ async def test_known_storage_that_has_become_empty_is_refused(any_world: World) 
 
 
 async def test_no_claim_is_written_below_a_storage_that_is_unmounted_during_the_claim(tmp_path: Path) -> None:
-    """The empty mount point would then count as the storage, and the quorum resource would lose its vote."""
+    """With a claim in it, the empty mount point looks like a storage that has lost its data."""
     folder = tmp_path / "storage"
     folder.mkdir()
     (folder / "claim").write_bytes(claim_block.encode(Claim(CLUSTER, 2, "0" * 16, 0, NOTHING), yielded=False))

@@ -178,7 +178,7 @@ class Online(_Message, frozen=True, tag="online"):
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """The newest decision of a person to go on with other data. `given_up` has the identities of former data."""
+    """Says which data an administrator has chosen. See `sdk.replicated_type.Adoption` for the fields."""
 
     number: int = 0
     folder: str = ""

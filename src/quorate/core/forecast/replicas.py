@@ -16,7 +16,7 @@ from quorate.model.resources.workload import Assignment, Reason
 
 
 def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the key and the report of each replica that answers under `now`, an assignment of the phase *choose*.
+    """Yield the key and the expected report of each replica. In `now`, the cluster is choosing a primary.
 
     Every complete replica on a node that is up answers. The replicas on which the primary relies have all changes
     (decision 0202), and so have all its followers if it was stopped. A replica that is far behind is expected to have

@@ -85,7 +85,7 @@ class Policies:
             raise Broke(f"node {primary.node} acknowledged a change that only {copies} replicas have")
 
     def check_primary(self, node: int) -> None:
-        """Raise Broke if this node has never been allowed to become primary."""
+        """Raise Broke if every policy so far has forbidden this node to become primary."""
         if all(node in one.never_primary for one in self._so_far()):
             raise Broke(f"node {node} became primary, although it never should")
 
