@@ -31,6 +31,7 @@ nav:
       - howto/shared-disks.md
       - howto/shares.md
       - howto/addresses.md
+      - howto/node-values.md
       - howto/names.md
       - howto/scheduled-jobs.md
   - Set up:

@@ -558,3 +558,21 @@ def test_assistant_lets_a_unit_depend_on_its_disk_and_its_address() -> None:
     }
     assert made["unit"] == [("ip_address", ""), ("systemd:nginx", "[address]")]
     assert made["disk"] == [("file_system", ""), ("ip_address", ""), ("systemd:nginx", "[disk] and [address]")]
+
+
+async def test_dialog_of_a_resource_sets_and_removes_node_values(browser: Browser) -> None:
+    await browser.person("ann", "administrator")
+    await browser.sign_in("ann")
+
+    async def change(text: str) -> str:
+        given = {**await browser.form("/resources/site/change"), "node_values": text}
+        looked = await browser.http.post("/resources/site/change", data={**given, "do": "look"}, headers=OWN)
+        seen = dict(re.findall(r'type="hidden" name="(seen)" value="([^"]*)"', looked.text))
+        await browser.http.post("/resources/site/change", data={**given, **seen, "do": "it"}, headers=OWN)
+        return looked.text
+
+    assert "node9" in (await change("user@node9=www")).partition('data-live="says-node_values"')[2][:500]
+    await change("'command_line@node2=/bin/sleep 8'")
+    assert "Command line on node2" in (await browser.http.get("/resources/site")).text
+    await change("")
+    assert "Command line on node2" not in (await browser.http.get("/resources/site")).text

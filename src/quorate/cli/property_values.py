@@ -13,6 +13,7 @@ from typing import NoReturn
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.problems import Refused, error
+from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.output.property_value import entries_of
 
@@ -26,10 +27,11 @@ def given_properties(option: str, given: Iterable[str], find: Find) -> dict[str,
     `NAME=` without a value restores the default of the property. `find` returns the definition of a property.
     """
     texts = parse_pairs(option, given)
-    secret = [name for name, text in texts.items() if text and (found := find(name)) is not None and found.secret]
+    known = {name: find(property_of(name)) for name in texts}
+    secret = [property_of(name) for name, found in known.items() if texts[name] and found is not None and found.secret]
     if secret:
         raise Refused([error("secret_in_arguments", property=name) for name in secret])
-    return {name: _value(find(name), text) for name, text in texts.items()}
+    return {name: _value(known[name], text) for name, text in texts.items()}
 
 
 def change_properties(session: Session, kind: str, option: str, given: Iterable[str], *path: str) -> NoReturn:

@@ -58,6 +58,7 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRING,
             form=PropertyForm.DNS_NAME,
             required=True,
+            same_on_all_nodes=True,
             example="name=www.example.com",
             words="full DNS name",
         ),

@@ -51,6 +51,7 @@ MANIFEST: Final = Manifest(
     properties=(
         PropertyDefinition(
             name="schedule",
+            same_on_all_nodes=True,
             kind=PropertyKind.STRING,
             required=True,
             example="schedule='30 2 * * *'",
@@ -89,6 +90,7 @@ MANIFEST: Final = Manifest(
         ),
         PropertyDefinition(
             name="time_zone",
+            same_on_all_nodes=True,
             kind=PropertyKind.STRING,
             default="",
             words="time zone of the schedule, such as Europe/Berlin; empty: time zone of the node",

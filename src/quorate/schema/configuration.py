@@ -21,7 +21,7 @@ class ResourceEntry(Value, frozen=True, kw_only=True):
 
     type: str
     properties: Settings = {}
-    """The properties that only this resource type has."""
+    """The properties that only this resource type has. `NAME@NODE` has the value for one node."""
     secrets: tuple[str, ...] = ()
     """The names of the secret properties that the resource has. The file never contains their values."""
     depends_on: str = ""

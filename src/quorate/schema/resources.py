@@ -14,7 +14,7 @@ class NewResource(Value, frozen=True, kw_only=True):
     """The request to create a resource.
 
     `properties` contains the properties that only this resource type has. `common` contains properties that every
-    resource has (behaviours 05 §4).
+    resource has (behaviours 05 §4). In `properties`, `NAME@NODE` has the value for one node.
     """
 
     name: str

@@ -21,6 +21,7 @@ from quorate.model.base import replace
 from quorate.model.change_id import RANDOM_BYTES, make_change_id
 from quorate.model.history import PastChangeView
 from quorate.model.problems import Problem, error
+from quorate.model.resources.node_values import AT
 from quorate.output.actions import consequences
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
@@ -187,6 +188,7 @@ def _may(summary: ClusterSummary, dialog: Dialog) -> bool:
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
     """Return the name of the field that a problem is about, or an empty text if the dialog has no such field."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
+    places = ("node_values",) if AT in problem.where else places
     return next((name for place in places for name in (SETTING + place, place) if name in names), "")
 
 

@@ -17,6 +17,7 @@ from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import NOT_RUNNING, PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
+from quorate.model.resources.node_values import values_on
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
@@ -63,9 +64,10 @@ async def _ask_nodes(
     context = call.context
 
     async def ask(node: NodeSpec) -> NodeAnswer | None:
+        own = replace(question, properties=values_on(question.properties, node.name))
         if node.node == context.node:
-            return await context.check_node(replace(question, node=node.name))
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(question), PATIENT_LIMIT_S)
+            return await context.check_node(replace(own, node=node.name))
+        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(own), PATIENT_LIMIT_S)
         try:
             return decode(answer, NodeAnswer, node.name) if answer is not None else None
         except Damaged:

@@ -122,8 +122,8 @@ def create(
     "properties",
     multiple=True,
     metavar="NAME=VALUE",
-    help="Set a property of the resource or of its type. `NAME=` restores the default. Repeat the option for more "
-    "properties.",
+    help="Set a property of the resource or of its type. `NAME=` restores the default, and `NAME@NODE=VALUE` is for "
+    "one node. Repeat the option for more properties.",
 )
 @secret_file_option
 @click.option(
@@ -175,6 +175,7 @@ def set_properties(
     Example:
       quorate resource set site --restart-threshold 5 --possible-owner node1,node2
     """
+    from quorate.model.resources.node_values import property_of
     from quorate.schema.can_run import CanRunRequest
     from quorate.schema.objects import ResourceView
     from quorate.schema.resources import ResourceChange
@@ -194,7 +195,7 @@ def set_properties(
     )
     given = {known.name if (known := find(key)) else key: value for key, value in private.items()}
     found: tuple[Problem, ...] = ()
-    if places := {f"properties.{key}" for key, value in given.items() if value != present.properties.get(key)}:
+    if places := {f"properties.{property_of(key)}" for key in given if given[key] != present.properties.get(key)}:
         asked = present.possible_owners if request.possible_owners is None else request.possible_owners
         question = CanRunRequest(
             type=present.type, name=present.name, properties=present.properties | given, possible_owners=asked

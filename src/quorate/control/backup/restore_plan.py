@@ -21,6 +21,7 @@ from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import Change, ChangeContext, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
 from quorate.control.execution.lookup import guard_group, guard_intent
+from quorate.control.execution.node_values import with_node_names
 from quorate.control.groups.checkpoints import resource_data_deletions, saved_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Known
@@ -231,9 +232,11 @@ def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreUni
     known = view.resources.get(spec.id)
     if known is not None and known.record == spec:
         return
-    action = RestoreItem(action="added", kind="resource", name=name, detail=_contents(spec))
+    shown = replace(spec, properties=with_node_names(view, spec.properties))
+    action = RestoreItem(action="added", kind="resource", name=name, detail=_contents(shown))
     if known is not None:
-        action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(known.record, spec))
+        former = replace(known.record, properties=with_node_names(view, known.record.properties))
+        action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(former, shown))
         kept = {point.id for point in spec.checkpoints}
         unit.writes += saved_data_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
     unit.items.append(action)

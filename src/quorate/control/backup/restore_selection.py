@@ -32,6 +32,7 @@ from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
+from quorate.model.resources.node_values import node_of, with_nodes
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
@@ -140,8 +141,11 @@ def translate_node_numbers(
         _warn_missing_nodes("group", group.name, "preferred_owners", group.preferred_owners, numbers, names, problems)
     for resource in list(wanted.resources.values()):
         owners = _owners(resource.possible_owners, numbers)
-        wanted.resources[resource.id] = replace(resource, possible_owners=owners)
+        values = with_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
+        wanted.resources[resource.id] = replace(resource, possible_owners=owners, properties=values)
         name = wanted.full_name(resource)
+        with_values = tuple(sorted({int(node) for node in map(node_of, resource.properties) if node.isdecimal()}))
+        _warn_missing_nodes("resource", name, "properties", with_values, numbers, names, problems)
         _warn_missing_nodes("resource", name, "possible_owners", resource.possible_owners, numbers, names, problems)
         if resource.possible_owners and not owners:
             problems.append(error("owners_unknown", where=name, resource=name))

@@ -26,6 +26,7 @@ from quorate.control.configuration.resources import change_resources
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.names import ambiguous_name, name_taken
+from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.specifications import class_of, known_record, object_change, present_record
 from quorate.control.groups.resource_definition import objections_of_type
@@ -99,7 +100,7 @@ def objections_of_types(view: ClusterView, wanted: Configuration, types: TypeCat
         spec = view.find(view.groups, group_name)
         for name, entry in group.resources.items():
             present = view.member(spec.id, name) if spec is not None else None
-            if present is None or entry.properties != present.properties:
+            if present is None or entry.properties != with_node_names(view, present.properties):
                 found[full_name(group_name, name)] = objections_of_type(
                     types, name, entry.type, entry.properties, present
                 )

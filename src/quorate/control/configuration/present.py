@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Protocol, TypeVar
 
 from quorate.control.cluster import alert_receivers
+from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import Holder, how_to_set
 from quorate.control.groups.group_sets import provider_name
@@ -135,7 +136,7 @@ def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) 
     return ResourceEntry(
         type=spec.type,
         settings=differing(spec, RESOURCE_PROPERTIES, type_defaults(manifest) if manifest is not None else {}),
-        properties=dict(sorted(spec.properties.items())),
+        properties=dict(sorted(with_node_names(view, spec.properties).items())),
         secrets=tuple(sorted(spec.secrets)),
         depends_on=format_dependency(spec.depends_on, lambda own: names.get(own, own)),
         starts_after=tuple(names.get(own, own) for own in spec.starts_after),

@@ -7,6 +7,7 @@ from functools import partial
 
 from quorate.control.configuration.commands import FileCommands, complete
 from quorate.control.configuration.present import resource_entry
+from quorate.control.execution.node_values import with_known_nodes, with_node_names
 from quorate.control.groups import checkpoints, resource_definition
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -95,8 +96,9 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     # The names come first, because the change is refused if a required secret has not even a name.
     commands.name_missing_secrets(path, keys.SPEC_RESOURCE + spec.id, [n for n in entry.secrets if n not in secrets])
     unlisted = spec.secrets.keys() - set(entry.secrets)
+    removed = with_node_names(view, spec.properties).keys() - with_known_nodes(view, entry.properties, []).keys()
     request = ResourceChange(
-        properties=dict.fromkeys((*spec.properties, *unlisted)) | entry.properties | secrets,
+        properties=dict.fromkeys((*sorted(removed), *unlisted)) | entry.properties | secrets,
         secrets=entry.secrets,
         common=complete(RESOURCE, settings),
         depends_on=entry.depends_on,

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from quorate.control.execution.node_values import named_key
 from quorate.control.execution.secret_values import without_secret_values
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
@@ -139,7 +140,7 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
     return ObjectChange(action=action, kind=found[0], name=name, key=key, fields=fields)
 
 
-def _field_change(view: ClusterView, field: str, before: object, after: object) -> FieldChange:
+def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
     """Return the change of one field. For a secret, the change tells that the value differs, but does not show it.
 
     Viewers can read the history, so it shows only the version of a resource type, and never its code.
@@ -147,6 +148,8 @@ def _field_change(view: ClusterView, field: str, before: object, after: object) 
     if field == "code":
         old, new = (version_of(code.encode()) if isinstance(code, str) else None for code in (before, after))
         return FieldChange(field="version", before=old, after=new)
+    if field.startswith("properties."):
+        return FieldChange(field=named_key(view, field), before=before, after=after)
     if field.startswith("secrets."):
         word = "(another value)" if before and after else "(set)"
         return FieldChange(field=field, before="(set)" if before else None, after=word if after else None)

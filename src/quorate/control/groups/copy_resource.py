@@ -13,6 +13,7 @@ from uuid import UUID, uuid5
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.lookup import find_group, find_resource, guard_intent
+from quorate.control.execution.node_values import with_known_nodes, with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import decrypt_for_copy
 from quorate.control.groups.checkpoints import add_checkpoint
@@ -97,8 +98,7 @@ def _canonical(types: TypeCatalogue, spec: ResourceSpec, given: dict[str, Proper
     """Return the properties under the names that Quorate uses, so that they replace those of the original."""
     manifest = types.find(spec.type)
     given = read_properties(manifest, given) if manifest is not None else given
-    found = {name: manifest.find(name) if manifest is not None else None for name in given}
-    return {known.name if (known := found[name]) is not None else name: value for name, value in given.items()}
+    return {manifest.key_of(name) if manifest is not None else name: value for name, value in given.items()}
 
 
 def _providers_first(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
@@ -143,7 +143,7 @@ def _new_resource(
         name=new_name,
         group=target,
         type=one.type,
-        properties={**one.properties, **given},
+        properties=with_node_names(view, one.properties) | with_known_nodes(view, given, []),
         secrets=tuple(one.secrets),
         common=values_of(one, tuple(d for d in RESOURCE_PROPERTIES if d.name != "managed_by")),
         depends_on=format_dependency(tuple(tuple(part) for part in kept if part)),

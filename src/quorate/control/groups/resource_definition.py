@@ -16,6 +16,7 @@ from quorate.control.execution.disk_users import new_disk_problems
 from quorate.control.execution.group_state import assignment_of, resource_fact
 from quorate.control.execution.lookup import find_group, find_nodes, find_resource, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, type_problem
+from quorate.control.execution.node_values import with_known_nodes, with_node_names, with_node_numbers
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import with_secrets
 from quorate.control.groups.dependencies import (
@@ -45,6 +46,7 @@ from quorate.model.common_properties import (
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
 from quorate.model.resources.dependency import Expression
+from quorate.model.resources.node_values import AT, general_values, property_of, values_on
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import (
     NEVER_MS,
@@ -91,6 +93,7 @@ def objections_of_type(
     secrets_left = present is not None and not present.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
         return []  # the type must not see wrong values, and cannot judge values without their secrets
+    differs = values != general_values(values)
     values = {one.name: values.get(one.name, one.default) for one in manifest.properties}
     found, place = types.objection(manifest.name, name, values), "properties" if values else "type"
     if found is None:
@@ -99,7 +102,7 @@ def objections_of_type(
     found = replace(found, reason=mask.hide(found.reason))
     if found.only_needs_proof:
         return [warning("unit_requires_proof", where="type", unit=unit_of(manifest.name), reason=found.reason)]
-    if not found.everywhere:
+    if not found.everywhere or (differs and manifest.name.startswith("ocf")):  # this node can have other values
         return [warning("type_misses_something", where=place, type=manifest.name, reason=found.reason)]
     if unit := unit_of(manifest.name):
         return [error("unit_refused", where="type", unit=unit, reason=found.reason)]
@@ -133,7 +136,8 @@ def create_resource(
         problems.append(type_problem(types, request.type, "type"))
     else:
         manifest = manifest.with_secrets(request.secrets)
-        request = replace(request, properties=read_properties(manifest, request.properties))
+        named = with_known_nodes(view, request.properties, problems)
+        request = replace(request, properties=read_properties(manifest, named))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
         problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
@@ -160,7 +164,7 @@ def create_resource(
         # A resource type that is not built in can be found only by the place of its code.
         type=manifest.name if types.find(manifest.name) == of_type else request.type,
         group=group.id,
-        properties=_canonical(manifest, request.properties),
+        properties=with_node_numbers(view, _canonical(manifest, request.properties)),
         depends_on=expression,
         possible_owners=owners,
         starts_after=after,
@@ -213,17 +217,18 @@ def change_resource(
         problems.append(type_problem(types, spec.type, "type"))
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
-        request = replace(request, properties=read_properties(manifest, request.properties))
+        named = with_known_nodes(view, request.properties, problems)
+        request = replace(request, properties=read_properties(manifest, named))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
         # A secret can be removed also if a newer version of the type does not have this property any more.
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}
         given = {name: value for name, value in request.properties.items() if name not in removed}
-        properties = merged_properties(manifest, spec.properties, given)
+        properties = merged_properties(manifest, with_node_names(view, spec.properties), given)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
         problems += check_properties(manifest, properties, sealed=kept, common=_COMMON_NAMES)
-        properties = {name: value for name, value in properties.items() if name not in secrets}
+        properties = with_node_numbers(view, {name: value for name, value in properties.items() if name not in secrets})
     values, faults = _read_common(request.common, manifest)
     problems += faults
     problems += _action_problems(manifest, values) if manifest is not None else []
@@ -372,8 +377,8 @@ def _canonical(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[s
 
     A property whose value is null gets the default of the resource type later.
     """
-    named = ((manifest.find(name), value) for name, value in given.items() if value is not None)
-    return {found.name: value for found, value in named if found is not None and not found.secret}
+    named = ((key, manifest.find(property_of(key))) for key, value in given.items() if value is not None)
+    return {manifest.key_of(key): given[key] for key, found in named if found is not None and not found.secret}
 
 
 def _set(secrets: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
@@ -386,9 +391,8 @@ def merged_properties(
     """Return the present properties with the given ones. A given None brings back the default."""
     merged = dict(present)
     for name, value in given.items():
-        definition = manifest.find(name)
-        key = definition.name if definition else name  # an unknown name is kept and reported later
-        if value is None and definition is not None:
+        key = manifest.key_of(name)  # an unknown name is kept and reported later
+        if value is None and (manifest.find(property_of(name)) is not None or (AT in key and key in present)):
             merged.pop(key, None)
         else:
             merged[key] = value
@@ -498,12 +502,15 @@ def _delayed_change_warnings(
     view: ClusterView, manifest: Manifest, before: ResourceSpec, after: ResourceSpec
 ) -> list[Problem]:
     """Return a warning if changed properties take effect only when the resource next comes online (5024 in WSFC)."""
+    assignment = assignment_of(view, after.group)
+    owner = str(assignment.owner) if assignment is not None else ""
+    old, new = values_on(before.properties, owner), values_on(after.properties, owner)
     waiting = [
         definition.name
         for definition in manifest.properties
         if definition.takes_effect is TakesEffect.NEXT_ONLINE
-        and (before.properties.get(definition.name), before.secrets.get(definition.name))
-        != (after.properties.get(definition.name), after.secrets.get(definition.name))
+        and (old.get(definition.name), before.secrets.get(definition.name))
+        != (new.get(definition.name), after.secrets.get(definition.name))
     ]
     if not waiting:
         return []

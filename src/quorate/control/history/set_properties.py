@@ -24,6 +24,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE, find_common
 from quorate.model.problems import Problem, Refused, error
+from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
@@ -130,7 +131,7 @@ def _resource(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalo
 
     def private(name: str) -> bool:
         common = find_common(RESOURCE.settable, name) is not None
-        return manifest is not None and manifest.find(name) is not None and not common
+        return manifest is not None and manifest.find(property_of(name)) is not None and not common
 
     return ResourceChange(
         properties={name: value for name, value in one.properties.items() if private(name)},

@@ -13,6 +13,7 @@ from typing import Final
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import type_problem
+from quorate.control.execution.node_values import with_known_nodes
 from quorate.control.execution.read_context import as_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
@@ -47,9 +48,10 @@ def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuesti
     if manifest is None:
         problems.append(type_problem(context.types, request.type, "type"))
     owners = find_nodes(view, request.possible_owners, problems, "possible_owners") or tuple(view.nodes)
+    given = with_known_nodes(view, request.properties, problems)
     if manifest is None or problems:
         raise Refused(problems)
-    properties = complete_properties(manifest, read_properties(manifest, request.properties))
+    properties = complete_properties(manifest, read_properties(manifest, given))
     up = view.authority.up()
     asked = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
     return NodeQuestion(type=manifest.name, name=request.name, properties=properties), asked
@@ -113,11 +115,19 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
     elif failed and first.code == PATH_SAFE:
         nodes = listed(list(failed)) if len(failed) <= MOST_NAMED else f"{len(failed)} nodes"
         what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
+    elif len({check.words for check in results.values()}) > 1:  # the nodes have their own values
+        shown = [(node, results[node]) for node in failed or results][:MOST_NAMED]
+        what = "; ".join(
+            f"{check.words} on {node}"
+            if check.passed
+            else _negated(check.words, node, node) + (f" ({check.reason})" if check.reason else "")
+            for node, check in shown
+        )
     elif passed:
         what = f"{first.words} {_places(passed, failed, asked)}"
     else:
         reasons = "; ".join(dict.fromkeys(filter(None, failed.values())))
-        what = _nowhere(first.words, asked) + (f" ({reasons})" if reasons else "")
+        what = _negated(first.words, f"any {asked.one}", f"every {asked.one}") + (f" ({reasons})" if reasons else "")
     return CheckView(
         code=first.code,
         property=first.property,
@@ -129,12 +139,12 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
     )
 
 
-def _nowhere(words: str, asked: _Asked) -> str:
-    """Return the sentence that a check has failed on all nodes."""
+def _negated(words: str, not_on: str, fails_on: str) -> str:
+    """Return the sentence that a check has failed. It names the nodes in one of two ways."""
     for verb, negated in NEGATIONS.items():
         if verb in f" {words} ":
-            return f"{f' {words} '.replace(verb, negated, 1).strip()} on any {asked.one}"
-    return f'the check "{words}" fails on every {asked.one}'
+            return f"{f' {words} '.replace(verb, negated, 1).strip()} on {not_on}"
+    return f'the check "{words}" fails on {fails_on}'
 
 
 def _places(passed: Sequence[str], failed: Mapping[str, str], asked: _Asked) -> str:

@@ -12,6 +12,7 @@ from typing import assert_never
 from quorate.control.execution.group_state import assignment_of, shown_fact, state_of, state_of_resource
 from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
+from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, utc_text
 from quorate.control.groups.group_sets import provider_name
 from quorate.control.groups.resource_definition import type_defaults
@@ -35,6 +36,8 @@ from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, R
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
+from quorate.model.resources.node_values import property_of
+from quorate.model.resources.properties import with_unit
 from quorate.model.resources.workload import Reason, ResourceSpec, should_be_online, shown_state
 from quorate.schema.objects import (
     GroupList,
@@ -187,7 +190,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         starts_after=tuple(sorted(members[entry].name for entry in spec.starts_after if entry in members)),
         depends_on=format_dependency(spec.depends_on, lambda entry: members[entry].name if entry in members else entry),
         possible_owners=tuple(node_name(view, node) for node in spec.possible_owners),
-        properties=spec.properties,
+        properties=with_node_names(view, spec.properties),
         secrets=tuple(sorted(spec.secrets)),
         secrets_missing=tuple(sorted(name for name, secret in spec.secrets.items() if secret.missing)),
         common={field: getattr(spec, field) for field in spec.__struct_fields__ if field not in named},
@@ -309,7 +312,10 @@ def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool =
         (one for one in of_type if one.name not in spec.secrets), spec.properties, with_defaults=with_defaults
     )
     known = {one.name for one in of_type}
-    own += tuple(SettingView(name=key, value=value) for key, value in spec.properties.items() if key not in known)
+    named = with_node_names(context.view, spec.properties)
+    for key in sorted(named.keys() - known):
+        definition = manifest.find(property_of(key)) if manifest is not None else None
+        own += (SettingView(name=key, value=with_unit(definition, named[key]) if definition else named[key]),)
     values, defaults = values_of(spec, RESOURCE_PROPERTIES), type_defaults(manifest) if manifest is not None else {}
     common = view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
     return replace(view_resource(context.view, spec), settings=own + common)

@@ -6,7 +6,7 @@ The facts of all nodes show with which specifications a resource has been online
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.resources.probation import digest_of
+from quorate.model.resources.probation import digest_of, is_proven
 from quorate.model.resources.workload import ResourceSpec
 
 
@@ -28,6 +28,6 @@ def on_probation(view: ClusterView, resource: ResourceSpec) -> bool:
     digest, assignment = digest_of(resource), view.assignments.get(resource.group)
     owner = view.facts.get((assignment.record.owner, resource.group)) if assignment is not None else None
     own = owner.record.resources.get(resource.id) if owner is not None else None
-    if own is not None and digest in own.proven_digests:
+    if own is not None and is_proven(digest, own.proven_digests):
         return False  # the usual case, in which the facts of other nodes are not needed
-    return digest not in proven_anywhere(view, resource.group).get(resource.id, frozenset())
+    return not is_proven(digest, proven_anywhere(view, resource.group).get(resource.id, ()))

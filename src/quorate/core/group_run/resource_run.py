@@ -6,7 +6,7 @@ from quorate.core.group_run import restart_policy
 from quorate.core.group_run.restart_policy import Counts
 from quorate.model.base import MutableState, field, replace
 from quorate.model.resources.health_check import CheckResult
-from quorate.model.resources.probation import DIGESTS_KEPT, check_id_of, digest_of
+from quorate.model.resources.probation import DIGESTS_KEPT, check_id_of, digest_of, is_proven
 from quorate.model.resources.workload import (
     CHANGING_STATES,
     FAILED_STATES,
@@ -164,7 +164,7 @@ class ResourceRun(MutableState):
     @property
     def on_probation(self) -> bool:
         """True if the resource has never been online with its present specification."""
-        return self.digest not in self.proven_digests
+        return not is_proven(self.digest, self.proven_digests)
 
     @property
     def must_not_fence_node(self) -> bool:

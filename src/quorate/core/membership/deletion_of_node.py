@@ -15,6 +15,7 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import EvictedNode, Eviction, NodeSpec
 from quorate.model.records import Delete, Guard, Put, Write, guard
+from quorate.model.resources.node_values import node_of
 from quorate.model.shared_keys import next_replacement
 
 MAX_TRACES: Final = 500
@@ -60,10 +61,12 @@ def _traces(view: ClusterView, node: int, facts: Sequence[str]) -> Iterator[tupl
             key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
             yield Put(key, encode(replace(group_known.record, preferred_owners=left))), (guard(key, group_known),)
     for resource, known in view.resources.items():
-        owners = known.record.possible_owners
-        if node in owners and owners != (node,):  # an empty list would allow every node, so the last owner stays
-            key, left = keys.SPEC_RESOURCE + resource, tuple(n for n in owners if n != node)
-            yield Put(key, encode(replace(known.record, possible_owners=left))), (guard(key, known),)
+        spec, key = known.record, keys.SPEC_RESOURCE + resource
+        # An empty list would allow every node, so the last owner stays.
+        owners = tuple(n for n in spec.possible_owners if n != node) or spec.possible_owners
+        values = {name: value for name, value in spec.properties.items() if node_of(name) != str(node)}
+        if (owners, values) != (spec.possible_owners, spec.properties):
+            yield Put(key, encode(replace(spec, possible_owners=owners, properties=values))), (guard(key, known),)
     for key in facts:
         yield Delete(key), ()
 

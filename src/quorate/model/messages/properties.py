@@ -129,6 +129,16 @@ PROBLEMS: Final[Messages] = {
         "Both names set the same value.",
         remedy="give the property only once",
     ),
+    "property_must_not_differ": Message(
+        "property {property} must be the same on all nodes, because {reason}",
+        cause="`NAME@NODE=VALUE` gives one node its own value. That is refused if it could endanger data or clients.",
+        remedy="set {property} without @NODE. For a disk, use a name that all nodes have, from /dev/disk/by-id",
+    ),
+    "node_value_empty": Message(
+        "property {property} is required, so it cannot be empty on a node",
+        cause="The value for a single node replaces the general value there.",
+        remedy="give a value, or remove this entry",
+    ),
     "property_kind": Message(
         "property {property} must be {kind}, not {value}",
         cause="The value has another type than the property.",

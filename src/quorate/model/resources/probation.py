@@ -8,10 +8,11 @@ resource was online. A health check has a probation of its own (decision 0214).
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import Value, encode
+from quorate.model.resources.node_values import general_values
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 
@@ -30,11 +31,20 @@ class _DigestInput(Value, frozen=True, kw_only=True):
 def digest_of(spec: ResourceSpec) -> str:
     """Return the digest of the resource's type and private properties.
 
-    These settings decide if the resource can work at all.
+    These settings decide if the resource can work at all. Node values get a second digest, after a colon.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
-    digest_input = _DigestInput(type=spec.type, properties=tuple(sorted(spec.properties.items())), secrets=secrets)
-    return _digest(encode(digest_input))
+    general = general_values(spec.properties)
+    digest = _digest(encode(_DigestInput(type=spec.type, properties=tuple(sorted(general.items())), secrets=secrets)))
+    return digest if general == spec.properties else f"{digest}:{_digest(encode(sorted(spec.properties.items())))}"
+
+
+def is_proven(digest: str, proven: Iterable[str]) -> bool:
+    """Return True if a resource has been online with these settings, apart from its node values.
+
+    A wrong node value is a fault of one node, so it must not prevent a failover.
+    """
+    return any(one.partition(":")[0] == digest.partition(":")[0] for one in proven)
 
 
 def check_id_of(spec: ResourceSpec) -> str:

@@ -14,6 +14,7 @@ from typing import Final
 
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, similar_name, warning
+from quorate.model.resources.node_values import AT, node_of, property_of
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import (
     PATH_FORMS,
@@ -27,6 +28,9 @@ from quorate.model.resources.properties import (
 
 NEVER_MS: Final = 0xFFFFFFFF
 """The value of a timeout that never ends: all 32 bits are 1 (behaviours 04 §1.1)."""
+
+MOST_NODES: Final = 64
+"""A request with values for more nodes than a cluster can have is not checked value by value."""
 
 
 ENDED_BY_KERNEL: Final = frozenset({"process", "address", "unit"})
@@ -165,6 +169,23 @@ class Manifest(Value, frozen=True, kw_only=True):
                 return definition
         return None
 
+    def key_of(self, given_key: str) -> str:
+        """Return the key under which a value is kept: `network@n2` for `Network@n2`. An unknown name stays."""
+        name, at, node = given_key.partition(AT)
+        return f"{found.name}{at}{node}" if (found := self.find(name)) is not None else given_key
+
+    def why_same_everywhere(self, definition: PropertyDefinition) -> str:
+        """Return why no node can have its own value of a property, or an empty text if it can."""
+        if definition.secret:
+            return "it is secret"
+        if self.is_replicated or self.tries_values:
+            return "all nodes must run this type with the same settings"
+        if self.resource_class is ResourceClass.STORAGE or definition.holds_data:
+            return "each node must find the same data, and protect them in the same way"
+        if definition.exclusive or definition.same_on_all_nodes:
+            return "the resource would be another one after a move"
+        return ""
+
 
 class Objection(Value, frozen=True, kw_only=True):
     """What a type itself has against the properties of a resource, although its manifest allows them."""
@@ -181,12 +202,12 @@ def read_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> d
 
     A value that cannot be read stays as it is, so that `check_properties` reports it.
     """
-    known = {name: definition for name in given if (definition := manifest.find(name)) is not None}
+    known = {name: definition for name in given if (definition := manifest.find(property_of(name))) is not None}
     values = {**given, **{name: read_value(definition, given[name]) for name, definition in known.items()}}
     for name, definition in known.items():
         value = given[name]
         found = re.fullmatch(r"(.+)/([0-9]{1,3})", str(value)) if definition.form is PropertyForm.IP_ADDRESS else None
-        if found and manifest.find("prefix_length"):
+        if found and AT not in name and manifest.find("prefix_length"):
             others = [given_value(manifest, given, other) for other in ("prefix_length", "subnet_mask")]
             if not any(others):  # the length replaces both
                 values |= {name: found[1], "prefix_length": int(found[2])}
@@ -207,14 +228,16 @@ def check_properties(
     the names of the common properties, which a misspelt name can also mean.
     """
     kind = manifest.name
-    if too_many := too_many_given(given, len(manifest.properties), f"resource type {kind}", where):
+    nodes = min(len({node_of(key) for key in given}), MOST_NODES + 1)
+    if too_many := too_many_given(given, len(manifest.properties) * nodes, f"resource type {kind}", where):
         return (too_many,)
     problems: list[Problem] = []
     seen: set[str] = set()
     for given_name, value in given.items():
         place = f"{where}.{given_name}"
-        definition = manifest.find(given_name)
+        definition = manifest.find(property_of(given_name))
         if definition is None:
+            given_name = property_of(given_name)
             known = [definition.name for definition in manifest.properties]
             problems.append(
                 error(
@@ -227,11 +250,15 @@ def check_properties(
                 )
             )
             continue
-        if definition.name in seen:
-            problems.append(error("property_given_twice", where=place, property=definition.name))
-        seen.add(definition.name)
+        if (key := manifest.key_of(given_name)) in seen:
+            problems.append(error("property_given_twice", where=place, property=key))
+        seen.add(key)
         if definition.read_only:
             problems.append(error("property_read_only", where=place, property=definition.name, words=definition.words))
+        elif AT in key and value is not None and (reason := manifest.why_same_everywhere(definition)):
+            problems.append(error("property_must_not_differ", where=place, property=definition.name, reason=reason))
+        elif AT in key and value in ("", []) and definition.required:
+            problems.append(error("node_value_empty", where=place, property=definition.name))
         elif value is not None:
             problems.extend(check_value(definition, value, place))
     for definition in manifest.properties:
@@ -281,7 +308,7 @@ def complete_properties(
 ) -> dict[str, PropertyValue]:
     """Return the given values under the names of Quorate, and the defaults of all other properties.
 
-    Secret properties are left out. Raise Refused with all problems.
+    Secret properties are left out, and node values stay. Raise Refused with all problems.
     """
     problems = check_properties(manifest, given, sealed=sealed)
     if has_errors(problems):
@@ -292,7 +319,8 @@ def complete_properties(
             continue
         value = given_value(manifest, given, definition.name)
         complete[definition.name] = definition.default if value is None else value
-    return complete
+    own = {manifest.key_of(key): value for key, value in given.items() if AT in key and value is not None}
+    return complete | own
 
 
 def secret_values(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:

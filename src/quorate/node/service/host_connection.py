@@ -11,6 +11,7 @@ from typing import Final
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue
+from quorate.model.resources.node_values import values_on
 from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.wire import host_channel as channel
@@ -45,6 +46,7 @@ class RelatedNames(LocalValue):
     cluster: str = ""
     node: str = ""
     is_alternative: bool = False
+    node_number: int = 0
 
 
 NO_RELATED_NAMES: Final = RelatedNames()
@@ -319,7 +321,7 @@ def open_message(
         resource_id=spec.id,
         type_name=spec.type,
         name=spec.name,
-        properties=dict(spec.properties),
+        properties=values_on(spec.properties, str(related_names.node_number)),
         looks_alive_poll_interval_ms=spec.looks_alive_poll_interval_ms,
         is_alive_poll_interval_ms=spec.is_alive_poll_interval_ms,
         pending_timeout_ms=spec.pending_timeout_ms,

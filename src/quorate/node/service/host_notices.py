@@ -48,6 +48,7 @@ class HostNotices:
             node_name(view, self._decisions.node),
             spec.id
             in alternatives({own: one.depends_on for own, one in view.resources_of.get(spec.group, {}).items()}),
+            node_number=self._decisions.node,
         )
 
     def node_name(self, node: int) -> str:

@@ -407,7 +407,11 @@ def _promote_property(actions: frozenset[str], default: object) -> tuple[Propert
     if PROMOTE not in actions:
         return ()
     words = "true if the service must be promoted to the primary copy after its start"
-    return (PropertyDefinition(name=PROMOTE, kind=PropertyKind.BOOLEAN, default=bool(default), words=words),)
+    return (
+        PropertyDefinition(
+            name=PROMOTE, kind=PropertyKind.BOOLEAN, default=bool(default), words=words, same_on_all_nodes=True
+        ),
+    )
 
 
 def _property(parameter: Parameter) -> PropertyDefinition:

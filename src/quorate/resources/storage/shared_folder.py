@@ -60,6 +60,7 @@ FOLDER: Final = PropertyDefinition(
     form=PropertyForm.PLAIN_PATH,
     path_use=PathUse.ROOT_PASSES_ON,
     required=True,
+    same_on_all_nodes=True,
     example="folder=/srv/data/files",
     words="folder that clients can use; it must be below the mount point of its disk",
 )

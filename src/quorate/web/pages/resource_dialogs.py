@@ -9,6 +9,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
+from quorate.model.resources.node_values import AT, property_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import ResourceView
 from quorate.schema.properties import PropertyView
@@ -19,6 +20,7 @@ from quorate.web.pages.settings import label, read_value, shown_value
 
 DEPENDS_ON_HINT = "such as [address] and [disk]; empty: nothing"
 OWNERS_HINT = "such as n1, n2; empty: all nodes"
+VALUES_HINT = "such as network@n2=eth1 network@n3=bond0; empty: all nodes have the same settings"
 NEEDED, PLACE, FURTHER = "Main settings", "Dependencies and nodes", "Further settings"
 
 
@@ -73,6 +75,8 @@ def change_resource_dialog(
         for one in _known(chosen)
         if (text := _text(one, form, present)) != _text(one, {}, present)
     }
+    own_text = form.get("node_values", _node_text(present))
+    given |= _changed_node_values(chosen, own_text, present)
     needs = form.get("depends_on", resource.depends_on)
     owners = tuple(filter(None, (name.strip() for name in _owners(resource, form).split(","))))
     depends = ("--depends-on", needs) if needs != resource.depends_on else ()
@@ -108,10 +112,33 @@ def change_resource_dialog(
             *(setting_field("resource", one, texts[one.name]) for one in checks),
             Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT, section=PLACE),
             Field("possible_owners", "Nodes that can run it", ", ".join(owners), hint=OWNERS_HINT, section=PLACE),
+            Field("node_values", "Values for single nodes", own_text, hint=VALUES_HINT, is_long=True, section=PLACE),
             *(one for one in fields if one.section != NEEDED),
         ),
         role="administrator",
     )
+
+
+def _node_text(present: Mapping[str, PropertyValue]) -> str:
+    return shlex.join(f"{key}={shown_value(value)}" for key, value in sorted(present.items()) if AT in key)
+
+
+def _changed_node_values(
+    chosen: TypeView | None, text: str, present: Mapping[str, PropertyValue]
+) -> dict[str, PropertyValue]:
+    """Return the node values in which a text differs from the present ones. None removes a value."""
+    try:
+        words = shlex.split(text)
+    except ValueError:  # somebody is still typing a quoted value
+        words = text.split()
+    typed = {key: value for key, _, value in (word.partition("=") for word in words)}
+    former = {key: shown_value(value) for key, value in present.items() if AT in key}
+    kinds = {one.name: one.kind for one in _known(chosen)}
+    return {
+        key if AT in key else key + AT: read_value(kinds.get(property_of(key), ""), typed.get(key, ""))
+        for key in former | typed
+        if typed.get(key) != former.get(key)
+    }
 
 
 def _owners(resource: ResourceView, form: Form) -> str:

@@ -11,6 +11,7 @@ from quorate.model.amounts import amount_text
 from quorate.model.base import LocalValue
 from quorate.model.common_properties import CLASSES, find_common
 from quorate.model.history import ObjectChange
+from quorate.model.resources.node_values import AT, node_of, property_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
 from quorate.model.shown_text import capitalized, readable
 from quorate.output.property_value import entries_of, value_text
@@ -121,6 +122,8 @@ def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
 
 def label(name: str) -> str:
     """Return the name of a setting in words. The value has the unit, so it is left out here."""
+    if AT in name:
+        return f"{label(property_of(name))} on {node_of(name)}"
     return capitalized(_LABELS.get(name) or readable(re.sub(r"_(ms|s|min|h|days|kib|mib|bytes)$", "", name)))
 
 
