@@ -17,6 +17,7 @@ from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
 from quorate.model.base import Damaged, decode
+from quorate.model.checks import CheckSpec, Verdict
 from quorate.model.cluster_certificate import ClusterCertificate
 from quorate.model.drills import Drill
 from quorate.model.fault_domains import FaultDomainTree
@@ -81,6 +82,10 @@ class ClusterView:
         self.alert_receivers: dict[str, Known[AlertReceiver]] = {}
         """The receivers of alerts, by name in lower case."""
         self.alerts: dict[str, Known[Alert]] = {}
+        self.checks: dict[str, Known[CheckSpec]] = {}
+        """The checks, by name in lower case."""
+        self.verdicts: dict[str, dict[int, Known[Verdict]]] = {}
+        """What each node has last reported about a check, by check and node. `core.checks` says what is still valid."""
         self.fence_devices: dict[str, Known[FenceDevice]] = {}
         self.fence_histories: dict[int, Known[FenceHistory]] = {}
         self.fault_domains: Known[FaultDomainTree] | None = None
@@ -228,6 +233,11 @@ class ClusterView:
                 put(reports, int(node), ReplicaFact)
                 self.replicas[resource] = reports
                 self._touch_group_of(resource)
+            elif rest.startswith("check/"):
+                check = rest.removeprefix("check/")
+                verdict = None if value is None else Known(decode(value, Verdict, key), revision)
+                _replace_entry(self.verdicts, check, int(node), verdict)
+                self.touched.update(group for group, known in self.groups.items() if known.record.needs_checks)
             elif rest == "quorum":
                 put(self.quorum_facts, int(node), QuorumFact)
             elif rest == "adapters":
@@ -327,6 +337,9 @@ class ClusterView:
             put(self.alert_receivers, key.removeprefix(keys.SPEC_ALERT), AlertReceiver)
         elif key.startswith(keys.ALERT):
             put(self.alerts, key.removeprefix(keys.ALERT), Alert)
+        elif key.startswith(keys.SPEC_CHECK):
+            put(self.checks, key.removeprefix(keys.SPEC_CHECK), CheckSpec)
+            self.touched_all = True
         elif key.startswith(keys.SPEC_FENCE):
             put(self.fence_devices, key.removeprefix(keys.SPEC_FENCE), FenceDevice)
         elif key.startswith(keys.FENCING):

@@ -17,6 +17,8 @@ SPEC_RESOURCE = "spec/resource/"
 SPEC_NETWORK = "spec/network/"
 SPEC_SET = "spec/set/"
 SPEC_FENCE = "spec/fence/"
+SPEC_CHECK = "spec/check/"
+"""Checks, by name in lower case."""
 SPEC_ALERT = "spec/alert/"
 """Receivers of alerts, by name in lower case."""
 SPEC_TYPE = "spec/type/"
@@ -172,6 +174,11 @@ def fact_group(node: int, group: str) -> str:
 def fact_replica(node: int, resource: str) -> str:
     """Return the key of a node's report about its replica of a resource."""
     return f"{FACT}{node}/replica/{resource}"
+
+
+def fact_check(node: int, check: str) -> str:
+    """Return the key of a node's verdict about a check."""
+    return f"{FACT}{node}/check/{check.casefold()}"
 
 
 def name(kind: str, text: str) -> str:

@@ -32,6 +32,7 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     description: str = ""
     site: str = ""
     fault_domain: tuple[str, ...] = ()
+    labels: tuple[str, ...] = ()
     capacity: dict[str, int] = {}
     """The amounts that groups can demand of the node, by name. If a name is missing here, the node offers nothing of
     it."""

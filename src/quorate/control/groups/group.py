@@ -24,6 +24,7 @@ from quorate.control.groups.requirements import (
 )
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.replica_answers import replica_answers
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose, objection
@@ -226,12 +227,10 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
     if known is None or known.record.phase == "hold" or not is_group_offline(view, spec.id) or spec.locked_from_moving:
         return None
     owner = known.record.owner
-    found = _objection_to_owner(view, spec, owner)
-    if found is None or found.code not in BY_RULE:
+    found, placement_state = _objection_to_owner(view, spec, owner), PlacementState(view, change_context.at_s)
+    if (found is None or found.code not in BY_RULE) and would_leave(placement_state, spec, owner) is None:
         return None
-    best, _ = choose(
-        PlacementState(view, change_context.at_s), spec, "move", owner=owner, without=frozenset({owner}), runs=True
-    )
+    best, _ = choose(placement_state, spec, "move", owner=owner, without=frozenset({owner}), runs=True)
     if best is None or view.intent(spec.id).move is not None:
         return None
     return Move(id=change_context.audit_id, reason=change_context.reason, author=change_context.author, starts=True)

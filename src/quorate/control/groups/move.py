@@ -17,6 +17,7 @@ from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
+from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.replica_answers import present_facts, replicated_resource
 from quorate.core.placement.choose import objection, place
 from quorate.core.placement.replicas import primary_runs
@@ -45,7 +46,8 @@ def move_group(
     elif target is not None and target.node == assignment.owner:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     elif target is not None:
-        found = objection(PlacementState(view, change_context.at_s), spec, target.node)
+        placement_state = PlacementState(view, change_context.at_s)
+        found = objection(placement_state, spec, target.node) or would_leave(placement_state, spec, target.node)
         if found is not None and not request.queue:
             reason = in_words(view, found)
             problems.append(error("node_cannot_own", where="to", group=spec.name, node=target.name, reason=reason))

@@ -76,7 +76,7 @@ def _event(view: ClusterView, now: Assignment, first: Reason, when: Callable[[fl
         case "failback", "preferred_owner_back" | "drain_over":
             why = "after the drain" if first.code == "drain_over" else "to a preferred owner"
             return f"it returns {why}" if now.phase == "stop" else f"it returned {why}{when(now.at_s)}"
-        case ("cannot_run" | "preempted" | "followed" | "released" | "moved", _):
+        case ("cannot_run" | "check_failed" | "preempted" | "followed" | "released" | "moved", _):
             return in_past(view, first)
         case _:
             return ""

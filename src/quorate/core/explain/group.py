@@ -300,7 +300,7 @@ def _explain_replicas(
 def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
     """Return what would help if the owner lacks something that the group needs."""
     why = objection(placement_state, group, owner)
-    if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner"}:
+    if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner", "label_missing"}:
         return []
     placement = place(placement_state, group, "place")
     return steps_to_accept_group(placement_state, group, placement.against if placement.best is None else [why])

@@ -9,6 +9,7 @@ coordinator can do nothing for a group, the result says what the group waits for
 
 from __future__ import annotations
 
+from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
@@ -21,6 +22,7 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
+from quorate.core.failover.failed_check import leave_failing_node, would_leave
 from quorate.core.failover.first_data import go_to_first_data
 from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
 from quorate.core.failover.lost_owner import after_loss
@@ -93,8 +95,10 @@ def _decide_placed_group(
         return finish_successful_move(now)
     if not wants_online(view.intent(group.id)) or _locked(view, group, fact) is not None:
         return NO_CHANGE
-    return _follow_others(placement_state, group, now, decision_time) or returning.failback(
-        placement_state, group, now, decision_time
+    return (
+        leave_failing_node(placement_state, group, now, decision_time)
+        or _follow_others(placement_state, group, now, decision_time)
+        or returning.failback(placement_state, group, now, decision_time)
     )
 
 
@@ -116,7 +120,7 @@ def _follow_others(
     if found is None or found.code not in {"companions_elsewhere", "no_replica_to_read", "beside_primary"}:
         return None
     best, against = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))
-    if best is None and found.code == "beside_primary":
+    if found.code == "beside_primary" and (best is None or check_obstacle(placement_state.view, group, best.node)):
         return None  # it may stay there
     if best is None:
         return DecisionResult(
@@ -213,8 +217,9 @@ def _asked_to_leave(
         return DecisionResult(waits=(why, locked))
     if not group.is_core and placement_state.drain_limit_reached(now.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=now.owner)))
-    if node_intent.drain_target and objection(placement_state, group, node_intent.drain_target) is None:
-        to, chosen = node_intent.drain_target, Reason(code="drain_target", node=node_intent.drain_target)
+    to = node_intent.drain_target
+    if to and not (objection(placement_state, group, to) or would_leave(placement_state, group, to)):
+        chosen = Reason(code="drain_target", node=to)
     else:
         best, against = choose(placement_state, group, "move", owner=now.owner)
         if best is None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
@@ -37,7 +38,7 @@ def failback(
     for rank, node in enumerate(group.preferred_owners, 1):
         if node == now.owner:
             break
-        if node in stay:
+        if node in stay or check_obstacle(placement_state.view, group, node) is not None:
             continue
         found = objection(placement_state, group, node) or apart_conflict(placement_state, group, node)
         if found is None:
@@ -102,7 +103,7 @@ def _after_drain(
     home = now.drained_from
     if not home or home == now.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None
-    found = objection(placement_state, group, home)
+    found = objection(placement_state, group, home) or check_obstacle(placement_state.view, group, home)
     if found is not None:
         return None, found
     made = stop_assignment(now, home, "failback", (Reason(code="drain_over", node=home),), decision_time)

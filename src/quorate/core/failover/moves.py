@@ -15,6 +15,7 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
+from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.limit import reason_to_leave
 from quorate.core.failover.replica_answers import replicated_resource
 from quorate.core.placement.choose import choose, objection
@@ -49,7 +50,7 @@ def decide_move(
     if group.locked_from_moving:
         found = Reason(code="locked_from_moving")
     elif move.to:
-        found = objection(placement_state, group, move.to)
+        found = objection(placement_state, group, move.to) or would_leave(placement_state, group, move.to)
     else:
         best, _ = choose(placement_state, group, "move", without=frozenset({now.owner}))
         found = Reason(code="nowhere_to_go") if best is None else None
@@ -132,7 +133,10 @@ def return_after_failed_move(
     if why is None or objection(placement_state, group, home) is not None:
         return None
     back = stop_assignment(now, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time)
-    return assignment_result(replace(back, no_failback_to=now.no_failback_to), now.owner, home)
+    stay = now.no_failback_to
+    if now.cause == "check_failed":  # otherwise the check would send the group to this node again
+        stay = (*stay, Reason(code="failed_there", node=now.owner, detail=now.incarnation))
+    return assignment_result(replace(back, no_failback_to=stay), now.owner, home)
 
 
 def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:

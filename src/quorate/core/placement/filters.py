@@ -4,6 +4,7 @@ The rules are checked in this order:
 
 - whether the node takes groups at all (`state.node_obstacle`)
 - whether the node is a possible owner of all resources of the group, and has their systemd units and replicas
+- whether the node has the labels that the group needs
 - whether the node has a replica from which the clients of the group can read
 - the groups from which the group must keep away, and the groups with which it must share a node
 - capacity
@@ -15,6 +16,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.core.checks import missing_label
 from quorate.core.missing_types import awaited_type, missing_type, types_to_check
 from quorate.core.occupancy import APART, STRICT, TOGETHER
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
@@ -28,6 +30,7 @@ BY_OTHERS: Final = frozenset({"lacks_capacity", "anti_affinity", "companions_els
 """Reasons against a node that end when other groups move, although neither the group nor the node has changed."""
 BY_RULE: Final = BY_OTHERS | {
     "not_possible_owner",
+    "label_missing",
     "type_awaited",
     "type_missing",
     "unit_missing",
@@ -149,6 +152,7 @@ class Demands(LocalValue):
     """Holds what one group requires from its node, calculated once for all nodes."""
 
     allowed: frozenset[int] | None
+    labels: tuple[str, ...]
     units: tuple[str, ...]
     """The systemd units that the node must have."""
     types: tuple[str, ...]
@@ -170,6 +174,7 @@ class Demands(LocalValue):
     def none(self) -> bool:
         """True if every node can own the group."""
         asked = (
+            self.labels,
             self.units,
             self.types,
             self.apart,
@@ -193,6 +198,7 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
     members = placement_state.view.resources_of.get(group.id, {})
     return Demands(
         allowed_nodes(members),
+        group.needs_labels,
         units_of(members.values()),
         types_to_check(placement_state.view, members.values()),
         runs and enforced_apart(placement_state, group),
@@ -208,6 +214,8 @@ def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, a
     """Return the first rule by which a node that takes groups cannot own this group; None if it can own the group."""
     if asked.allowed is not None and node not in asked.allowed:
         return not_an_owner(placement_state, group, node)
+    if asked.labels and (found := missing_label(placement_state.view, asked.labels, node)) is not None:
+        return found
     if asked.units and (found := missing_unit(placement_state.view, node, asked.units)) is not None:
         return found
     if asked.types and (found := missing_type(placement_state.view, node, asked.types)) is not None:

@@ -1,9 +1,9 @@
 """Sort the nodes that may own a group: the first rule by which two nodes differ decides which is better.
 
 Every rule that applies to the group gives each node a number; a lower number is better. The order of the rules is: no
-stalled replica, kept apart, kept together, away from the primary, preferred owners, site, last owner, spread, fault
-domains, capacity or number of groups, number of the node. Because the number of the node decides at last, the same
-input always gives the same result.
+stalled replica, checks, kept apart, kept together, away from the primary, preferred owners, site, last owner, spread,
+fault domains, capacity or number of groups, number of the node. Because the number of the node decides at last, the
+same input always gives the same result.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Literal
 
+from quorate.core.checks import check_obstacle, check_rank
 from quorate.core.occupancy import APART, SPREAD
 from quorate.core.placement.filters import apart_conflict, companions, enforced_apart
 from quorate.core.placement.readers import has_primary, reads_replicas
@@ -54,6 +55,9 @@ def rules(placement_state: PlacementState, group: GroupSpec, nodes: list[int], m
         for spec in placement_state.view.resources_of.get(group.id, {}).values()
         if spec.is_replicated
     ]
+    if group.needs_checks:
+        ranks_by_checks = [check_rank(placement_state.view, group, node) for node in nodes]
+        found.append(Rule(ranks_by_checks, partial(_checks, placement_state, group)))
     if group.anti_affinity_class_names and not enforced_apart(placement_state, group):
         found.append(
             Rule(
@@ -128,6 +132,12 @@ def groups_without(placement_state: PlacementState, group: GroupSpec, nodes: lis
 
 def _stalled(resource: str, node: int, number: int) -> Reason:
     return Reason(code="replica_behind" if number else "replica_not_stalled", node=node, subject=resource)
+
+
+def _checks(placement_state: PlacementState, group: GroupSpec, node: int, number: int) -> Reason:
+    del number  # a node that has not passed can still be the best one
+    passed = Reason(code="checks_passed", node=node, subject=", ".join(group.needs_checks))
+    return check_obstacle(placement_state.view, group, node) or passed
 
 
 def _owned(node: int, number: int) -> Reason:

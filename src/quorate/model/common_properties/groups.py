@@ -50,6 +50,10 @@ GROUP_PROPERTIES: Final = (
     settable("reads_from", "",
         "name of a group with replicas, from which the clients of this group read: this group runs only on nodes with "
         "a complete replica, and beside the primary only if no other node has one", form=PropertyForm.WORD),
+    settable("needs_checks", "",
+        "checks that the owner should pass: the group leaves a node on which one fails, if another node passes all",
+        form=PropertyForm.WORD),
+    settable("needs_labels", "", "the group runs only on nodes with all these labels", form=PropertyForm.WORD),
     settable("sticky", "", "the group prefers its last node, unless a stronger rule prefers another node"),
     settable("demand", "", "capacity of a node that the group needs, as NAME=NUMBER"),
     settable("locked_from_moving", "LockedFromMoving", "the group is not moved, drained or failed back"),

@@ -18,6 +18,7 @@ NODE_PROPERTIES: Final = (
     settable("site", "Site", "site of the node; all nodes without a site count as one site"),
     settable("fault_domain", "",
         "rack of the node, and its chassis if it is in one; the site follows from the rack", form=PropertyForm.WORD),
+    settable("labels", "", "words that describe the node, for needs_labels of groups", form=PropertyForm.WORD),
     settable("capacity", "", "capacity that the node offers to groups, as NAME=NUMBER"),
 )
 # fmt: on

@@ -35,6 +35,29 @@ REASONS: Final[Messages] = {
         "resource {subject:RESOURCE} cannot come online on this node{because:[: DETAIL]}",
         cause="The resource needs something that this node does not have. The group moves to another node.",
     ),
+    "check_awaited": Message(
+        "{node} has no verdict of check {subject:CHECK} yet",
+        cause="The node has just started, or the check is new or was changed. The node keeps its groups.",
+    ),
+    "check_failed": Message(
+        "{node} does not pass check {subject:CHECK}{because:[: ERROR]}",
+        cause="The check is in `needs_checks` of the group. The group runs on this node only if no other node that can "
+        "take it passes all its checks.",
+    ),
+    "check_recovering": Message(
+        "{node} has only just begun to pass check {subject:CHECK} again",
+        cause="The check must succeed for `recovery_ms` without a failure. Until then, the node keeps its groups, and "
+        "other nodes come first for new ones.",
+    ),
+    "check_repeated": Message(
+        "{node} has not passed check {subject:CHECK} since then",
+        cause="A group leaves only for a node that has tried the check after the failure. So nothing moves if the "
+        "check fails on all nodes.",
+    ),
+    "checks_passed": Message(
+        "{node} has passed the checks of the group ({subject:CHECKS})",
+        cause="Nodes that pass all checks in `needs_checks` come before the other nodes.",
+    ),
     "cold_start_off": Message(
         "cold_start_setting is {detail:NUMBER}: the group does not start when the cluster forms",
         cause="The whole cluster was down. The group is on hold until somebody brings it online.",
@@ -127,6 +150,10 @@ REASONS: Final[Messages] = {
     "kept_apart": Message(
         "{node} has no other group of the same anti-affinity class ({subject:CLASS})",
         cause="Groups with a common name in `anti_affinity_class_names` are kept apart.",
+    ),
+    "label_missing": Message(
+        "{node} does not have the label {subject:LABEL}",
+        cause="The label is in `needs_labels` of the group, but not in `labels` of the node.",
     ),
     "lacks_capacity": Message(
         "{node} has too little {subject:QUANTITY}: {detail}",
@@ -464,8 +491,12 @@ CAUSES: Final[Messages] = {
     ),
     "cannot_run": Message(
         "its previous owner could not run it",
-        cause="That node lacked a systemd unit or a resource type of the group, or was not a possible owner. Or "
-        "it should never have the primary.",
+        cause="That node lacked a label, a systemd unit or a resource type of the group, or was not a possible owner. "
+        "Or it should never have the primary.",
+    ),
+    "check_failed": Message(
+        "a check failed on its previous owner",
+        cause="The check is in `needs_checks` of the group, and another node has passed it since.",
     ),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "data_found": Message(

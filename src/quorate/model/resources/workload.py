@@ -154,6 +154,10 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     preferred_site: str = ""
     reads_from: str = ""
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
+    needs_checks: tuple[str, ...] = ()
+    """The names of the checks that the owner should pass. They move the group, and never stop it."""
+    needs_labels: tuple[str, ...] = ()
+    """The labels that the owner must have."""
     sticky: bool = True
     demand: dict[str, int] = {}
     locked_from_moving: bool = False
