@@ -31,6 +31,8 @@ nav:
       - howto/shared-disks.md
       - howto/shares.md
       - howto/addresses.md
+      - howto/cloud.md
+      - howto/bgp.md
       - howto/node-values.md
       - howto/names.md
       - howto/scheduled-jobs.md

@@ -32,6 +32,8 @@ class Question(LocalValue):
     option: str = ""
     """The option of `quorate add` that gives the answer. Without one, the command takes `NAME=VALUE`."""
     is_secret: bool = False
+    is_routing: bool = False
+    """True for the questions about clouds and routed networks, which most people do not need."""
 
 
 class Template(LocalValue):
@@ -55,6 +57,29 @@ _ADDRESS: Final = Question(
     is_optional=True,
     option="--address",
 )
+_WAYS: Final = (("", "by ARP, in the subnet of the nodes"), ("routed", "by routes, such as those of BGP"))
+_CLOUDS: Final = (
+    ("", "none"),
+    ("aws-route", "AWS: routes of a VPC"),
+    ("aws-private", "AWS: secondary private address"),
+    ("hetzner", "Hetzner: Floating IP"),
+    ("command", "another provider, by a command"),
+)
+_ROUTING: Final = tuple(
+    replace(one, is_optional=True, is_routing=True)
+    for one in (
+        Question("way", "Traffic arrives", "a probe port or a cloud means routes", values=_WAYS, option="--way"),
+        Question("probe_port", "Probe port", "for a load balancer, such as 61000; empty: none", option="--probe-port"),
+        Question("provider", "Cloud", "that must be told where the address is", values=_CLOUDS, option="--cloud"),
+        Question(
+            "route_tables", "Route tables", "for routes of AWS, such as rtb-0a1b,rtb-0c2d", option="--route-tables"
+        ),
+        Question("token", "API token", "for Hetzner", is_secret=True),
+        Question("cloud_command", "Command", "for another provider", option="--cloud-command"),
+    )
+)
+CLOUD: Final = "cloud"
+"""The name of the resource that tells the cloud where the address is."""
 _HEALTH: Final = Question(
     "health_check",
     "Health check",
@@ -99,8 +124,40 @@ def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[New
     """Return the address of the service, or nothing if it has none."""
     address, _, prefix = answers.get("address", "").strip().partition("/")
     bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
-    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits})
+    way = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
+    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits, "way": way})
     return (made,) if address else ()
+
+
+def _directors(answers: Answers, service: tuple[NewResource, ...]) -> tuple[NewResource, ...]:
+    """Return the resources that direct traffic to the service. Nothing depends on them, so they stop first."""
+    address = tuple(one for one in service if one.name == "address")
+    cloud: dict[str, PropertyValue] = {
+        **_given(answers, "provider", "token"),
+        "route_tables": [*answers.get("route_tables", "").replace(",", " ").split()],
+        "command_line": answers.get("cloud_command", ""),
+    }
+    made = []
+    if any(cloud.values()):
+        cloud["address"] = address[0].properties["address"] if address else ""
+        made.append(_resource(answers, CLOUD, "cloud_address", address, cloud))
+    if port := answers.get("probe_port", "").strip():
+        needs = tuple(one for one in service if one.name != "disk")
+        number = int(port) if port.isascii() and port.isdigit() else port
+        made.append(_resource(answers, "probe", "probe_port", needs, {"port": number}))
+    return tuple(made)
+
+
+def _with_routing(template: Template) -> Template:
+    """Return a template that also asks how traffic reaches its address, if it has one."""
+    if all(one.name != "address" for one in template.questions):
+        return template
+
+    def resources(answers: Answers) -> tuple[NewResource, ...]:
+        service = template.resources(answers)
+        return (*service, *_directors(answers, service))
+
+    return replace(template, questions=(*template.questions, *_ROUTING), resources=resources)
 
 
 def _disk(answers: Answers) -> tuple[NewResource, ...]:
@@ -173,7 +230,7 @@ def answer_problems(template: Template, answers: Answers) -> tuple[Problem, ...]
     return (*missing, *(error("agent_parameter_form", where="parameters", word=quoted(word)) for word in wrong[:1]))
 
 
-TEMPLATES: Final = (
+_SERVICES: Final = (
     Template(
         "unit",
         "systemd unit",
@@ -294,6 +351,7 @@ TEMPLATES: Final = (
     ),
     Template("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
 )
+TEMPLATES: Final = tuple(map(_with_routing, _SERVICES))
 
 
 def template_of(answers: Answers) -> Template:
@@ -337,7 +395,7 @@ def command_of(answers: Answers) -> str:
         words.append(f"--{template.key}")
     for one in template.questions[1:]:
         if one.is_secret:
-            words += ["--secret-file", f"{one.name}=FILE"]
+            words += ["--secret-file", f"{one.name}=FILE"] if answers.get(one.name) or not one.is_optional else []
         elif one.name == "parameters":
             words += _parameter_words(answers)
         elif (given := answers.get(one.name, "")) not in {"", one.default}:
@@ -358,6 +416,7 @@ def file_of(answers: Answers) -> str:
         one.name: ResourceEntry(
             type=one.type,
             properties={name: value for name, value in one.properties.items() if name not in secrets},
+            secrets=tuple(secrets.intersection(one.properties)),
             depends_on=one.depends_on,
             possible_owners=one.possible_owners,
             settings=dict(one.common),

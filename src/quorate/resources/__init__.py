@@ -16,6 +16,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.sdk.resource_type import ResourceType
 
 BUILT_IN: Final = {
+    "cloud_address": "quorate.resources.cloud.resource:CloudAddress",
     "container": "quorate.resources.container:Container",
     "generic_application": "quorate.resources.generic_application:GenericApplication",
     "file_system": "quorate.resources.storage.file_system:FileSystem",
@@ -23,6 +24,7 @@ BUILT_IN: Final = {
     "ip_address": "quorate.resources.ip_address:IpAddress",
     "lvm_volume_group": "quorate.resources.storage.lvm_volume_group:LvmVolumeGroup",
     "network_name": "quorate.resources.network_name:NetworkName",
+    "probe_port": "quorate.resources.probe_port:ProbePort",
     "scheduled_job": "quorate.resources.scheduled_job:ScheduledJob",
     "virtual_machine": "quorate.resources.virtual_machine:VirtualMachine",
     "nfs_share": "quorate.resources.storage.nfs_share:NfsShare",
@@ -33,6 +35,7 @@ BUILT_IN: Final = {
 """The path of each built-in type's class, by the name of the type."""
 
 _REFERENCE_NAMES: Final = {
+    "cloud address": "cloud_address",
     "container": "container",
     "file system": "file_system",
     "generic application": "generic_application",
@@ -40,6 +43,7 @@ _REFERENCE_NAMES: Final = {
     "ip address": "ip_address",
     "lvm volume group": "lvm_volume_group",
     "network name": "network_name",
+    "probe port": "probe_port",
     "scheduled job": "scheduled_job",
     "virtual machine": "virtual_machine",
     "nfs share": "nfs_share",

@@ -6,6 +6,8 @@ the interface has it, so that the address never answers without a lease.
 `prepare` starts an early probe while the cluster still waits for proof about the former owner. If no machine answered
 the early probe and its result is recent, `online` uses this result, which makes the takeover shorter. If a machine
 answered the early probe, this machine may have been the former owner. Therefore `online` repeats the probe.
+
+A routed address is on the loopback interface, and is neither probed nor announced (decision 0256).
 """
 
 from __future__ import annotations
@@ -36,6 +38,7 @@ from quorate.sdk.resource_type import (
 
 LONGEST_CHECK_MS: Final = 300
 """The longest time to ask the network for the address before the resource is created."""
+ONLY_ARP: Final = ("way", ("arp",))
 
 MANIFEST: Final = Manifest(
     name="ip_address",
@@ -57,7 +60,17 @@ MANIFEST: Final = Manifest(
             words="IPv4 or IPv6 address, such as 192.0.2.10 or 192.0.2.10/24",
         ),
         PropertyDefinition(
+            name="way",
+            kind=PropertyKind.STRING,
+            choices=("arp", "routed"),
+            default="arp",
+            same_on_all_nodes=True,
+            words="how traffic finds the owner; arp: the owner tells its subnet; routed: by a cloud, a load balancer "
+            "or BGP, and the address is on lo as /32 or /128",
+        ),
+        PropertyDefinition(
             name="subnet_mask",
+            only_with=ONLY_ARP,
             reference_alias="SubnetMask",
             kind=PropertyKind.STRING,
             form=PropertyForm.IPV4_MASK,
@@ -77,6 +90,7 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="network",
             reference_alias="Network",
+            only_with=ONLY_ARP,
             kind=PropertyKind.STRING,
             default="",
             words="name of a network interface, or a network as address/n; empty: the interface with an address in "
@@ -108,6 +122,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of an IP Address, as typed values."""
 
     address: str
+    way: str
     subnet_mask: str
     prefix_length: int
     network: str
@@ -115,8 +130,15 @@ class Settings(msgspec.Struct, frozen=True):
     probe_limit_ms: int
     probe_fresh_ms: int
 
+    @property
+    def probes(self) -> bool:
+        """Return True if the network is asked for the address. Some clouds would answer for every address."""
+        return self.way == "arp" and self.probe_limit_ms > 0
+
     def prefix_bits(self) -> int:
         """Return the prefix length, which is given directly or by the subnet mask. Return 0 if neither is given."""
+        if self.way == "routed":
+            return ipaddress.ip_address(self.address).max_prefixlen
         if self.prefix_length or not self.subnet_mask:
             return self.prefix_length
         return ipaddress.IPv4Network(f"0.0.0.0/{self.subnet_mask}").prefixlen
@@ -145,7 +167,7 @@ class IpAddress(ResourceType):
             reason = "" if isinstance(problem, MissingForNow) else str(problem)
             return (NodeCheck(code="interface_exists", words=words, passed=False, reason=reason, property="address"),)
         found = NodeCheck(code="interface_exists", words=words, passed=True, property="address")
-        if not settings.probe_limit_ms:
+        if not settings.probes:
             return (found,)
         try:
             owner = await self.context.addresses.probe(address, min(settings.probe_limit_ms, LONGEST_CHECK_MS))
@@ -167,7 +189,7 @@ class IpAddress(ResourceType):
         """Start in the background to ask the network which machine has the address."""
         settings = self.read_settings(Settings)
         begun = self._early_probe is not None and not self._early_probe.done()
-        if self._address is None and not begun and settings.probe_limit_ms:
+        if self._address is None and not begun and settings.probes:
             probe = self._probe(self._find_interface(settings), settings.probe_limit_ms)
             self._early_probe = start_task(probe, "early probe", raises=FacilityError)
 
@@ -204,7 +226,8 @@ class IpAddress(ResourceType):
                 level="warning",
             )
         await self.context.addresses.add(address, self._lost, settings.interface_wait_ms)
-        self.context.addresses.announce(address)
+        if settings.way == "arp":
+            self.context.addresses.announce(address)
         if self._unverified:
             self._verification = start_task(self._verify(address, settings.probe_limit_ms), "second probe")
 
@@ -255,7 +278,8 @@ class IpAddress(ResourceType):
             raise UnknownVerb(verb)
         if self._address is None:
             raise ResourceFailed("the address is not online on this node")
-        self.context.addresses.announce(self._address)
+        if self.read_settings(Settings).way == "arp":
+            self.context.addresses.announce(self._address)
         return None
 
     def _find_interface(self, settings: Settings) -> ServiceAddress:
@@ -266,7 +290,8 @@ class IpAddress(ResourceType):
         if bits > address.max_prefixlen:
             raise CannotComeOnlineAnywhere(f"prefix_length {bits} is too long for {address}")
         try:
-            found = self.context.addresses.find_interface(settings.address, bits, settings.network)
+            network = "lo" if settings.way == "routed" else settings.network
+            found = self.context.addresses.find_interface(settings.address, bits, network)
         except NoInterface as problem:
             raise MissingForNow(str(problem)) from problem
         if use := reserved_as(found.address, f"{found.address}/{found.prefix_length}"):
@@ -280,7 +305,8 @@ class IpAddress(ResourceType):
 
     async def _owner(self, address: ServiceAddress, settings: Settings) -> str | None:
         """Return the hardware address of another machine that has the address now, or None if none is known."""
-        if not settings.probe_limit_ms:
+        if not settings.probes:
+            self._unverified = False
             return None
         early, self._early_probe = self._early_probe, None
         if early is not None and not early.done():

@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from typing import Final
 
 ON_RHEL: Final = {
+    "awscli": "awscli2",
+    "hcloud-cli": "hcloud",
     "bind9-dnsutils": "bind-utils",
     "libvirt-clients": "libvirt-client",
     "redis-server": "valkey",

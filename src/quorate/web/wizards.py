@@ -93,6 +93,7 @@ class Wizards:
             nodes=nodes,
             node_prefix=NODE,
             at_field=at_field,
+            is_routed=any(answers.get(one.name) for one in template.questions if one.is_routing),
             findings=findings,
             installed=await self._installed(session, template.key) if step == 2 else (),
             problems=(

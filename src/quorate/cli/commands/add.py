@@ -39,6 +39,15 @@ FIRST_START_S: Final = 120.0
 @click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
 @click.option("--redis", is_flag=True, help="Create a Redis with replicas. Needs a password.")
 @click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="Clients reach the service here.")
+@click.option("--way", type=click.Choice(["arp", "routed"]), help="How traffic finds the address. BGP needs routed.")
+@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Answer a load balancer's probes on this port.")
+@click.option(
+    "--cloud",
+    type=click.Choice(["aws-route", "aws-private", "hetzner", "command"]),
+    help="Tell this cloud where the address is. hetzner needs --secret-file token=FILE.",
+)
+@click.option("--route-tables", metavar="ID,ID", callback=not_empty, help="The tables for --cloud aws-route.")
+@click.option("--cloud-command", metavar="COMMAND", callback=not_empty, help="The program for --cloud command.")
 @click.option(
     "--health-check", metavar="CHECK", callback=not_empty, help="Such as http://ADDRESS/ or tcp://ADDRESS:80."
 )
@@ -123,6 +132,8 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
     needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
     if given.keys() & {"--disk", "--mount-point", "--file-system"}:
         needed += ["--disk", "--mount-point"]
+    if given.keys() & {"--way", "--cloud", "--route-tables", "--cloud-command"}:
+        needed += ["--address", *(["--cloud"] if given.keys() & {"--route-tables", "--cloud-command"} else [])]
     command = click.get_current_context().command_path
     if missing := [option for option in dict.fromkeys(needed) if option not in given]:
         raise Refused([error("option_missing", command=command, option=option) for option in missing])
@@ -133,10 +144,16 @@ def _with_properties(
     session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
 ) -> tuple[NewResource, ...]:
     """Return the resources, of which the server has these properties. Without a server, the disk has them."""
+    from quorate.cli.property_values import secret_properties
     from quorate.cli.resource_settings import finder_of_type, resource_properties
     from quorate.model.base import replace
-    from quorate.output.service_templates import SERVER
+    from quorate.output.service_templates import CLOUD, SERVER
 
+    token = tuple(word for word in secrets if word.startswith("token="))
+    if token and (cloud := next((one for one in resources if one.name == CLOUD), None)):
+        with_token = replace(cloud, properties=cloud.properties | secret_properties(token, lambda _: None))
+        resources = tuple(with_token if one is cloud else one for one in resources)
+        secrets = tuple(word for word in secrets if word not in token)
     main = next((one for one in resources if one.name == SERVER), resources[0])
     private, common = resource_properties(properties, secrets, {}, finder_of_type(session, main.type))
     changed = replace(

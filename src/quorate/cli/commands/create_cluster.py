@@ -63,7 +63,7 @@ node_name_option = click.option(
     metavar="SUBNET",
     help="Subnet for the database's own addresses. Default: a part of 100.64.0.0/10.",
 )
-@click.option("--no-fabric", is_flag=True, help="Use this if routers are between the nodes.")
+@click.option("--no-fabric", is_flag=True, help="Use this in a cloud, and if routers are between the nodes.")
 @port_option
 @node_name_option
 @click.option("--no-check", is_flag=True, help="Go on even if a check of a machine fails.")

@@ -76,7 +76,7 @@ def _property_view(definition: PropertyDefinition) -> TypePropertyView:
         name=definition.name,
         words=definition.words,
         kind=definition.kind.value,
-        required=definition.required,
+        required=definition.required and definition.only_with is None,
         default=definition.default,
         choices=definition.choices,
         unit=definition.unit,

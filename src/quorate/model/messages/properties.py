@@ -134,6 +134,11 @@ PROBLEMS: Final[Messages] = {
         cause="`NAME@NODE=VALUE` gives one node its own value. That is refused if it could endanger data or clients.",
         remedy="set {property} without @NODE. For a disk, use a name that all nodes have, from /dev/disk/by-id",
     ),
+    "property_not_used": Message(
+        "property {property} is only for {needs}",
+        cause="With the other values of the resource, the property would have no effect.",
+        remedy="leave it out, or remove it with {property}=",
+    ),
     "node_value_empty": Message(
         "property {property} is required, so it cannot be empty on a node",
         cause="The value for a single node replaces the general value there.",

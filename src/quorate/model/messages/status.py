@@ -41,7 +41,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "embedded_failure": Message(
         "something inside resource {resource} failed: {detail}",
-        cause="For example, a program inside a virtual machine has failed. The resource itself still works, and its "
+        cause="For example, a DNS server or the API of a cloud refuses a request. The resource keeps running, and its "
         "settings do not restart it after such a failure.",
         remedy="repair what failed; the message then disappears. Or restart the resource: quorate resource stop "
         "{resource!q} --wait, then quorate resource start {resource!q}",

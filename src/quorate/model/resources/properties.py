@@ -125,6 +125,9 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """If true, only one resource of this type should have a certain value, for example an address. For a second
     resource with the same value, the cluster shows a warning, or an error in the same group. In a type of the class
     STORAGE, the value names a disk, and a second resource is always refused."""
+    only_with: tuple[str, tuple[str, ...]] | None = None
+    """The name of another property, and some of its values. With any other value, this property is refused, and is not
+    required."""
     same_on_all_nodes: bool = False
     """If true, no node can have a value of its own (`NAME@NODE`). This is always so for secret and exclusive values,
     for folders with data, and in types that have replicas, try values, or are of the class STORAGE."""

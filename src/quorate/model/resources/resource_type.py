@@ -263,7 +263,9 @@ def check_properties(
             problems.extend(check_value(definition, value, place))
     for definition in manifest.properties:
         missing = definition.name not in sealed and given_value(manifest, given, definition.name) in (None, "", [])
-        if definition.required and missing:
+        if not _is_used(manifest, definition, given):
+            problems += _unused_problems(manifest, definition, {**dict.fromkeys(sealed, "set"), **given}, where)
+        elif definition.required and missing:
             problems.append(
                 error(
                     "property_required",
@@ -282,6 +284,25 @@ def check_properties(
                 error("one_property_required", where=f"{where}.{names[0]}", type=kind, properties=alternatives)
             )
     return tuple(problems)
+
+
+def _is_used(manifest: Manifest, definition: PropertyDefinition, given: Mapping[str, PropertyValue]) -> bool:
+    if definition.only_with is None or (other := manifest.find(definition.only_with[0])) is None:
+        return True
+    return (given_value(manifest, given, other.name) or other.default) in definition.only_with[1]
+
+
+def _unused_problems(
+    manifest: Manifest, definition: PropertyDefinition, given: Mapping[str, PropertyValue], where: str
+) -> list[Problem]:
+    """Return a problem for each value of a property that has no effect with the other values."""
+    other, values = definition.only_with or ("", ())
+    needs = " or ".join(f"{other}={value}" for value in values)
+    return [
+        error("property_not_used", where=f"{where}.{key}", property=definition.name, needs=needs)
+        for key, value in given.items()
+        if manifest.find(property_of(key)) is definition and value not in (None, "", [], definition.default)
+    ]
 
 
 def _example(definition: PropertyDefinition) -> str:

@@ -205,7 +205,8 @@ class HostedAddresses(Addresses):
             del self._watches[address]
             watch.on_loss(problem)
         else:
-            self.announce(address)
+            if address in self._announcements:
+                self.announce(address)
             self._log(f"{address.address} works again after {clock.time() - began_s:.1f} s ({why})")
         self._on_wait(bool(self._restorations))
 

@@ -1,0 +1,1 @@
+"""The resource type Cloud Address, and what it asks of each provider."""

@@ -1,0 +1,295 @@
+"""Ask a cloud where an address points, and point it at this node. Each provider's own command does that."""
+
+# ruff: noqa: D102 - methods that override another one are documented at the original method
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import shlex
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from ipaddress import ip_address, ip_network
+from typing import ClassVar, Final, TypeVar
+
+import msgspec
+
+from quorate.resources.cloud.manifest import Settings
+from quorate.runtime.direct_http import DirectHttpClient
+from quorate.runtime.http_requests import HttpRequest, NoAnswer
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
+from quorate.sdk.facilities import CallEnd
+
+METADATA_LIMIT_S: Final = 1.0
+POINTS_ELSEWHERE: Final = 3
+"""The exit code with which a command answers `check`. Programs often exit with 1 or 2 after an error."""
+
+T = TypeVar("T")
+Run = Callable[[Sequence[str], Mapping[str, str]], Awaitable[CallEnd]]
+"""Runs a command with further environment variables. Raises CloudError if the command cannot start."""
+
+
+class CloudError(Exception):
+    """Raised if the cloud gave no answer, or refused a request. The text says why."""
+
+
+class Provider(ABC):
+    """The calls for one address. All methods raise CloudError."""
+
+    package: ClassVar[str] = ""
+    """The Debian package with the command."""
+
+    def __init__(self, settings: Settings, run: Run) -> None:
+        self._settings, self._run, self._address = settings, run, ip_address(settings.address)
+
+    @property
+    @abstractmethod
+    def program(self) -> str:
+        """Return the name or the path of the command."""
+
+    @abstractmethod
+    async def identify(self) -> None:
+        """Learn the id of this node, and check that it can get the address. This needs no command and no secret."""
+
+    @abstractmethod
+    async def elsewhere(self) -> str:
+        """Return where the address points, or an empty text if it points at this node."""
+
+    @abstractmethod
+    async def assign(self) -> None:
+        """Ask the cloud to point the address at this node. The cloud can accept this, and do it later or never."""
+
+    async def obstacle(self) -> str:
+        """Return why no traffic arrives although the address points at this node, or an empty text."""
+        return ""
+
+    async def _metadata(self, path: str, headers: Mapping[str, str], method: str = "GET") -> str:
+        url = f"{self._settings.metadata_url.rstrip('/')}/{path}"
+        request = HttpRequest(method, url, headers=headers, limit_s=METADATA_LIMIT_S, most_bytes=10_000)
+
+        def send() -> str:
+            with contextlib.closing(DirectHttpClient(None)) as client:
+                answer = client.send(request)
+            if answer.status != 200:
+                raise CloudError(f"the metadata service answers {url} with status {answer.status}")
+            return answer.content.decode().strip()
+
+        try:
+            return await in_thread(send)
+        except (NoAnswer, ValueError) as problem:
+            raise CloudError(
+                f"the metadata service at {self._settings.metadata_url} does not answer: {problem}"
+            ) from problem
+
+    async def _output(self, words: Sequence[str], environment: Mapping[str, str]) -> str:
+        end = await self._run(words, environment)
+        if end.exit_code != 0:
+            raise CloudError(self._failure(end))
+        return end.output
+
+    def _failure(self, end: CallEnd) -> str:
+        last = end.output.strip().rpartition("\n")[2]
+        return f"{self.program} {end.words}" + (f": {last}" if last else "")
+
+    def _read(self, output: str, kind: type[T]) -> T:
+        """Return the JSON in the output of a command, which can also have lines with warnings."""
+        for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
+            with contextlib.suppress(ValueError, msgspec.ValidationError):
+                return msgspec.convert(json.JSONDecoder().raw_decode(output, start.start())[0], kind)
+        raise CloudError(f"the answer of {self.program} cannot be read: {output.strip()[:100]}")
+
+
+class _Aws(Provider):
+    package = "awscli"
+    _region = _interface = ""
+
+    @property
+    @override
+    def program(self) -> str:
+        return "aws"
+
+    @override
+    async def identify(self) -> None:
+        token = await self._metadata("latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}, "PUT")
+
+        async def ask(path: str) -> str:
+            return await self._metadata(f"latest/meta-data/{path}", {"X-aws-ec2-metadata-token": token})
+
+        self._region = await ask("placement/region")
+        self._interface = await ask(f"network/interfaces/macs/{await self._choose_card(ask)}/interface-id")
+
+    @abstractmethod
+    async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
+        """Return the hardware address of the network interface that gets the traffic."""
+
+    def _is_in(self, networks: str) -> bool:
+        try:
+            return any(self._address in ip_network(network) for network in networks.split())
+        except ValueError as problem:
+            raise CloudError(f"the answer of the metadata service cannot be read: {problem}") from problem
+
+    async def _ec2(self, *words: str) -> str:
+        endpoint = ("--endpoint-url", self._settings.endpoint) if self._settings.endpoint else ()
+        command = (self.program, "ec2", *words, "--region", self._region, "--output", "json", *endpoint)
+        return await self._output(command, {"AWS_PAGER": ""})
+
+
+class AwsRoute(_Aws):
+    """An address outside the VPC, with a route in each route table. It can move between availability zones."""
+
+    _without_route: frozenset[str] = frozenset()
+    _is_forwarding = False
+
+    @property
+    def _destination(self) -> str:
+        return str(ip_network(self._address))
+
+    @override
+    async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
+        card = await ask("mac")
+        if self._is_in(await ask(f"network/interfaces/macs/{card}/vpc-ipv4-cidr-blocks")):
+            raise CloudError(f"{self._address} is inside the VPC; aws-route needs an address outside of it")
+        return card
+
+    @override
+    async def elsewhere(self) -> str:
+        tables, key = self._settings.route_tables or [], f"Destination{'Ipv6' * (self._address.version == 6)}CidrBlock"
+        query = f"RouteTables[].[RouteTableId, Routes[?{key}=='{self._destination}'] | [0]]"
+        output = await self._ec2("describe-route-tables", "--route-table-ids", *tables, "--query", query)
+        routes = dict(self._read(output, list[tuple[str, dict[str, object] | None]]))
+        self._without_route = frozenset(table for table in tables if not routes.get(table))
+        targets = {table: (routes.get(table) or {}).get("NetworkInterfaceId") for table in tables}
+        return ", ".join(
+            f"{target or 'no network interface'} in {table}"
+            for table, target in targets.items()
+            if target != self._interface
+        )
+
+    @override
+    async def assign(self) -> None:
+        option = f"--destination-{'ipv6-' * (self._address.version == 6)}cidr-block"
+        route, problems = (option, self._destination, "--network-interface-id", self._interface), list[CloudError]()
+        for table in self._settings.route_tables or ():
+            try:
+                verb = "create-route" if table in self._without_route else "replace-route"
+                await self._ec2(verb, "--route-table-id", table, *route)
+            except CloudError as problem:  # the clients behind the other tables can still be served
+                problems.append(problem)
+        if problems:
+            raise problems[0]
+
+    @override
+    async def obstacle(self) -> str:
+        if not self._is_forwarding:
+            which = ("--network-interface-ids", self._interface, "--query", "NetworkInterfaces[].SourceDestCheck")
+            output = await self._ec2("describe-network-interfaces", *which)
+            self._is_forwarding = not any(self._read(output, list[bool]))
+        remedy = f"aws ec2 modify-network-interface-attribute --network-interface-id {self._interface}"
+        found = f"the source/destination check of AWS drops the traffic; run: {remedy} --no-source-dest-check"
+        return "" if self._is_forwarding else found
+
+
+class AwsPrivate(_Aws):
+    """A secondary private IPv4 address, which stays in its subnet. An Elastic IP address follows it."""
+
+    @override
+    async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
+        for card in (await ask("network/interfaces/macs/")).replace("/", " ").split():
+            if self._is_in(await ask(f"network/interfaces/macs/{card}/subnet-ipv4-cidr-block")):
+                return card
+        raise CloudError(f"{self._address} is in no IPv4 subnet of this node; between subnets, use aws-route")
+
+    @override
+    async def elsewhere(self) -> str:
+        # Other VPCs can have the same address, so only this node's own interface is asked.
+        query = "NetworkInterfaces[].PrivateIpAddresses[].PrivateIpAddress"
+        which = ("--network-interface-ids", self._interface, "--query", query)
+        own = self._read(await self._ec2("describe-network-interfaces", *which), list[str])
+        return "" if str(self._address) in own else "another network interface, or none"
+
+    @override
+    async def assign(self) -> None:
+        which = ("--network-interface-id", self._interface, "--private-ip-addresses", str(self._address))
+        await self._ec2("assign-private-ip-addresses", *which, "--allow-reassignment")
+
+
+class _FloatingIp(msgspec.Struct, frozen=True):
+    id: int
+    ip: str
+    """An IPv4 address, or an IPv6 network of 64 bits. Some versions of `hcloud` leave out its length."""
+    server: int | None = None
+
+
+class Hetzner(Provider):
+    """A Floating IP of the Hetzner Cloud."""
+
+    package = "hcloud-cli"
+    _server = ""
+    _floating_id = 0
+
+    @property
+    @override
+    def program(self) -> str:
+        return "hcloud"
+
+    @override
+    async def identify(self) -> None:
+        self._server = await self._metadata("hetzner/v1/metadata/instance-id", {})
+
+    @override
+    async def elsewhere(self) -> str:
+        for one in self._read(await self._floating_ip("list", "--output", "json"), list[_FloatingIp]):
+            with contextlib.suppress(ValueError):
+                if self._address in ip_network((one.ip.partition("/")[0], 64 if ":" in one.ip else 32), strict=False):
+                    self._floating_id = one.id
+                    return (
+                        "" if str(one.server) == self._server else f"server {one.server}" if one.server else "no server"
+                    )
+        raise CloudError(f"the project of the token has no Floating IP {self._address}")
+
+    @override
+    async def assign(self) -> None:
+        if self._floating_id or await self.elsewhere():
+            await self._floating_ip("assign", str(self._floating_id), self._server)
+
+    async def _floating_ip(self, *words: str) -> str:
+        endpoint = {"HCLOUD_ENDPOINT": self._settings.endpoint} if self._settings.endpoint else {}
+        return await self._output((self.program, "floating-ip", *words), endpoint)
+
+
+class Command(Provider):
+    """Any other provider, for which the administrator has written a program."""
+
+    @property
+    def _words(self) -> list[str]:
+        return shlex.split(self._settings.command_line or "")
+
+    @property
+    @override
+    def program(self) -> str:
+        return self._words[0]
+
+    @override
+    async def identify(self) -> None:
+        """Do nothing: the program knows its node."""
+
+    @override
+    async def elsewhere(self) -> str:
+        end = await self._run((*self._words, "check"), {"QUORATE_ADDRESS": str(self._address)})
+        if end.exit_code not in (0, POINTS_ELSEWHERE):
+            raise CloudError(self._failure(end))
+        return "" if end.exit_code == 0 else end.output.strip().rpartition("\n")[2] or "another machine"
+
+    @override
+    async def assign(self) -> None:
+        await self._output((*self._words, "assign"), {"QUORATE_ADDRESS": str(self._address)})
+
+
+PROVIDERS: Final[Mapping[str, Callable[[Settings, Run], Provider]]] = {
+    "aws-route": AwsRoute,
+    "aws-private": AwsPrivate,
+    "hetzner": Hetzner,
+    "command": Command,
+}

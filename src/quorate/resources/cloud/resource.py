@@ -1,0 +1,197 @@
+"""The resource type Cloud Address: tells a cloud which node gets the traffic for an address (decision 0256).
+
+The address itself is an IP Address, which the lease guards. So a cloud that is wrong or late causes no answer, but
+never answers from two nodes. An error of the cloud is an embedded failure, and never stops anything.
+
+A stop does not call the cloud. So it cannot fail, and cannot take the address from the next owner. A request of the
+previous owner can still arrive late. Therefore the owner reads again and again, and corrects what it finds.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import shutil
+from collections.abc import Mapping, Sequence
+from typing import ClassVar, Final
+
+from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.resource_type import Manifest
+from quorate.resources.cloud.manifest import MANIFEST, Settings
+from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
+from quorate.resources.packages import install_step
+from quorate.resources.program_checks import check_program
+from quorate.resources.single_calls import call_alone
+from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_supervised
+from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
+from quorate.sdk.resource_type import ResourceProblem, ResourceType
+
+READ_PAUSES_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
+"""The pauses between reads after the address has arrived. The last one is repeated."""
+RETRY_PAUSES_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
+"""The pauses after attempts that failed. They grow, because clouds limit the rate of requests."""
+MANY_CORRECTIONS: Final = 3
+CORRECTION_PERIOD_S: Final = 600.0
+CHECK_LIMIT_S: Final = 0.5
+"""The longest wait for the metadata service in `check_node`."""
+
+
+class CloudAddress(ResourceType):
+    """A resource that keeps one address of a cloud pointed at its node."""
+
+    manifest: ClassVar[Manifest] = MANIFEST
+    _keeper: asyncio.Task[None] | None = None
+    _problem = ""
+    _is_starting = False
+
+    @override
+    async def check_node(self) -> tuple[NodeCheck, ...]:
+        """Check that this node has the command, and that it is a machine of the provider that can get the address."""
+        settings = self.read_settings(Settings)
+        provider = PROVIDERS[settings.provider](settings, self._run)
+        if settings.provider == "command":
+            return check_program("command_line", provider.program, settings.user)
+        reason, is_installed = "", shutil.which(provider.program) is not None
+        try:
+            async with asyncio.timeout(CHECK_LIMIT_S):
+                await provider.identify()
+        except (CloudError, TimeoutError) as problem:
+            reason = str(problem) or f"the metadata service at {settings.metadata_url} does not answer"
+        return (
+            NodeCheck(
+                code="program_installed",
+                words=f"{provider.program} is installed",
+                passed=is_installed,
+                reason="" if is_installed else install_step(provider.package),
+                property="provider",
+            ),
+            NodeCheck(
+                code="cloud_usable",
+                words=f"{settings.provider} can be used for {settings.address}",
+                passed=not reason,
+                reason=reason,
+                property="provider",
+            ),
+        )
+
+    @override
+    async def online(self) -> None:
+        """Point the address at this node. Return when a read confirms that, or after `start_wait_ms`."""
+        await self.terminate()
+        settings, arrived = self.read_settings(Settings), asyncio.Event()
+        self._problem, self._is_starting = (
+            f"the cloud has not confirmed yet that {settings.address} points at this node",
+            True,
+        )
+        self._keeper = start_supervised("cloud address", lambda: self._keep(settings, arrived))
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(settings.start_wait_ms / 1000):
+                await arrived.wait()
+        self._is_starting = False
+        if (
+            self._problem
+        ):  # the host takes embedded failures only from a resource that is online, so `is_alive` reports it
+            self.context.suspect_failure(self._problem)
+
+    @override
+    async def offline(self) -> None:
+        """End a running call, and leave the address where it is."""
+        await self.terminate()
+
+    @override
+    async def terminate(self) -> None:
+        """End a running call, and leave the address where it is."""
+        if self._keeper is not None:
+            self._keeper.cancel()
+            await asyncio.wait({self._keeper})
+            self._keeper = None
+
+    @override
+    async def is_alive(self) -> bool:
+        """Return True while the resource is online, whatever the cloud does."""
+        if self._keeper is not None and self._problem:
+            self._report(self._problem)
+        return self._keeper is not None
+
+    async def _keep(self, settings: Settings, arrived: asyncio.Event) -> None:
+        """Point the address at this node, and do that again each time that it points elsewhere."""
+        provider, address = PROVIDERS[settings.provider](settings, self._run), settings.address
+        clock, corrections_s, target = asyncio.get_running_loop(), list[float](), ""
+        while True:
+            for pause_s in _pauses(RETRY_PAUSES_S):
+                if not (problem := await _fetch(provider)):
+                    break
+                self._report(
+                    f"clients may not reach {address}, because the cloud has not moved it to this node: {problem}"
+                )
+                await asyncio.sleep(pause_s)
+            self._report(_rivalry(address, corrections_s))
+            arrived.set()
+            for pause_s in _pauses(READ_PAUSES_S):
+                await asyncio.sleep(pause_s)
+                corrections_s = [at_s for at_s in corrections_s if clock.time() - at_s < CORRECTION_PERIOD_S]
+                try:
+                    if target := await provider.elsewhere():
+                        break
+                    problem = await provider.obstacle()
+                except CloudError as error:
+                    problem = f"{address} pointed at this node, but the cloud cannot be asked now: {error}"
+                self._report(problem or _rivalry(address, corrections_s))
+            corrections_s.append(clock.time())
+            moved = f"the cloud has pointed {address} at {target}; this node takes it back"
+            self.context.log(moved, level="warning")
+            self._report(_rivalry(address, corrections_s) or moved)
+
+    def _report(self, problem: str) -> None:
+        self._problem = problem
+        if not problem:
+            self.context.clear_failure()
+        elif self._is_starting:
+            self.context.report_progress(problem)
+        else:
+            self.context.report_failure("embedded", problem)
+
+    async def _run(self, words: Sequence[str], environment: Mapping[str, str]) -> CallEnd:
+        settings = self.read_settings(Settings)
+        try:
+            hidden, token = await self.context.secret("secret_environment"), await self.context.secret("token")
+            entries = (*settings.environment, *map(str, hidden if isinstance(hidden, list) else ()))
+            given = dict(entry.split("=", 1) for entry in entries) | ({"HCLOUD_TOKEN": str(token)} if token else {})
+            program = Program(
+                arguments=tuple(words), environment={**environment, **given}, user=settings.user, uses_cluster=False
+            )
+            return await call_alone(self.context, program, settings.call_limit_ms)
+        except (ResourceProblem, FacilityError, OSError) as problem:
+            package = PROVIDERS[settings.provider](settings, self._run).package
+            is_missing = isinstance(problem, CannotStart) and package and shutil.which(words[0]) is None
+            raise CloudError(
+                f"{words[0]} is missing: {install_step(package)}" if is_missing else str(problem)
+            ) from problem
+
+
+async def _fetch(provider: Provider) -> str:
+    """Try once to point the address at this node. Return why it does not point here afterwards, or an empty text."""
+    refusal = ""
+    try:
+        await provider.identify()
+        try:
+            await provider.assign()
+        except CloudError as problem:  # the address can be here anyway
+            refusal = str(problem)
+        target = await provider.elsewhere()
+    except CloudError as problem:
+        return refusal or str(problem)
+    return target and (refusal or f"it still points at {target}")
+
+
+def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
+    return itertools.chain(pauses_s, itertools.repeat(pauses_s[-1]))
+
+
+def _rivalry(address: str, corrections_s: Sequence[float]) -> str:
+    """Return a warning if the address had to be taken back often, otherwise an empty text."""
+    if len(corrections_s) < MANY_CORRECTIONS:
+        return ""
+    return f"somebody else moves {address} again and again; look for another cluster or a script that manages it"

@@ -1,0 +1,84 @@
+"""The resource type Probe Port: a TCP port that tells a load balancer which node has the service (decision 0256).
+
+A program of its own listens, because the kernel also accepts connections for a process that stands still. Only the end
+of the process closes the port. For the same reason, the resource cannot be suspended.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import ClassVar, Final
+
+from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind
+from quorate.model.resources.resource_type import Manifest
+from quorate.resources import probe_server
+from quorate.resources.sandboxed_service import SandboxedService
+from quorate.runtime.overriding import override
+from quorate.sdk.facilities import Program
+from quorate.sdk.resource_type import ResourceFailed
+
+START_LIMIT_MS: Final = 20_000
+
+MANIFEST: Final = Manifest(
+    name="probe_port",
+    display_name="Probe Port",
+    description="A TCP port that is open only where the group runs, for the health probes of a load balancer.",
+    handle_kinds=("process",),
+    separate_monitor=False,
+    properties=(
+        PropertyDefinition(
+            name="port",
+            kind=PropertyKind.INTEGER,
+            required=True,
+            exclusive=True,
+            minimum=1,
+            maximum=65_535,
+            example="port=61000",
+            words="TCP port that the load balancer probes; each group needs its own",
+        ),
+    ),
+)
+
+
+class ProbePort(SandboxedService):
+    """A resource that consists of one listening program."""
+
+    manifest: ClassVar[Manifest] = MANIFEST
+
+    @override
+    async def check_node(self) -> tuple[NodeCheck, ...]:
+        """Check that no other program has the port. The load balancer would take its answers for ours."""
+        port, reason = int(str(self.context.properties["port"])), ""
+        try:
+            probe_server.listen(port).close()
+        except OSError as problem:
+            reason = os.strerror(problem.errno or 0)
+        words = f"the port {port} is free"
+        return (NodeCheck(code="port_free", words=words, passed=not reason, reason=reason, property="port"),)
+
+    @override
+    async def online(self) -> None:
+        """Start the program, and return when it listens."""
+        await self.terminate()
+        await self._open_sandbox()
+        assert self._sandbox is not None
+        port = str(self.context.properties["port"])
+        arguments = (sys.executable, "-I", "-S", probe_server.__file__, port)
+        end = await self._sandbox.call(
+            Program(arguments=arguments, user="", uses_cluster=False), limit_ms=START_LIMIT_MS
+        )
+        if end.exit_code != 0:
+            raise ResourceFailed(f"port {port} cannot be opened: {end.text}")
+        self._left_processes = True
+
+    @override
+    async def offline(self) -> None:
+        """End the program, which closes the port."""
+        await self.terminate()
+
+    @override
+    async def is_alive(self) -> bool:
+        """Return True if the program runs."""
+        return self._sandbox is not None and self._sandbox.running
