@@ -116,7 +116,9 @@ until virsh --connect qemu:///system list > /dev/null 2>&1; do sleep 0.1; done
 
 CASES: Final = {
     # tests/lab/test_routed_addresses.py has a cloud.
-    "cloud_address": Case(properties={"provider": "command", "address": "192.0.2.7", "command_line": "/bin/true"}),
+    "cloud_address": Case(
+        properties={"provider": "command", "address": "192.0.2.7", "command_line": "/bin/true", "start_wait_ms": 1000}
+    ),
     "probe_port": Case(properties={"port": 61000}),
     # Podman's own mounts stay after a kill (docs/explanation/weaknesses.md). With vfs and this option, it makes none.
     "container": Case(

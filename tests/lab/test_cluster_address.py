@@ -80,3 +80,24 @@ def test_validation_does_not_probe_service_addresses_because_their_next_owner_wo
     probed = set(cluster.execute(cluster.others(owner.name)[0], *words).split())
     assert f"{SERVICE_ADDRESS.rpartition('.')[0]}.{owner.number}" in probed, "the node's own address is checked"
     assert SERVICE_ADDRESS not in probed
+
+
+def test_routed_address_and_probe_port_move_although_the_cloud_fails(cluster: Cluster) -> None:
+    def places() -> list[tuple[bool, bool]]:
+        found = (cluster.execute(node, "sh", "-c", "ip address show lo; ss -Hltn") for node in ("node1", "node3"))
+        return [(" 192.0.2.10/32 " in text, ":61000 " in text) for text in found]
+
+    def quorate(command: str) -> str:
+        return cluster.scenario.cli("node3", *command.split())
+
+    cloud = "--cloud command --cloud-command /bin/false"
+    quorate(f"add front --address 192.0.2.10 --probe-port 61000 {cloud} --preferred node1 --no-start")
+    quorate("resource set front/cloud start_wait_ms=100 command_line@node3=/bin/true")
+    quorate("group start front --wait")
+    assert places() == [(True, True), (False, False)]
+    cluster.scenario.until("the error is shown", lambda: "/bin/false exited" in quorate("explain resource front/cloud"))
+    quorate("group move front --to node3 --wait")
+    assert places() == [(False, False), (True, True)]
+    cluster.scenario.until("node3 uses its own value", lambda: "inside" not in quorate("explain resource front/cloud"))
+    quorate("group stop front --wait")
+    quorate("group destroy front --yes")

@@ -121,7 +121,7 @@ def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_
     until("the request of node2 is on its way", lambda: bool(cloud().get("is_holding")), 90)
     cluster.lab.cut("node2", "others")
     cluster.until_answered_by(place, "node1")
-    until("the group is online", lambda: "online" in cluster.quorate("group list").split("web")[1][:12], 90)
+    until("node1 is online", lambda: cluster.read_json("node3", "group", "show", "web")["state"] == "online", 90)
     cloud("release")
     until("the late request is corrected", lambda: cloud().get("changes", [])[-2:] == ["2", "1"], 120)
     cluster.until_answered_by(place, "node1")
@@ -132,7 +132,9 @@ def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_
         lambda: "UnauthorizedOperation" in json.dumps(cluster.read_json("node3", "resource", "show", "web/cloud")),
         120,
     )
-    print(cluster.quorate("status"), cluster.quorate("explain web"), cluster.quorate("explain web/cloud"))
+    for command in ("status", "explain group web", "explain resource web/cloud"):
+        print(shown := cluster.quorate(command))
+        assert "UnauthorizedOperation" in shown, command
     server = cluster.read_json("node3", "resource", "show", "web/server")
     assert (server["state"], server["owner"], server["restarts"]) == ("online", "node1", 0)
     assert "node1" in cluster.fetch(place)
