@@ -1,4 +1,4 @@
-"""Routed addresses on real nodes, behind a cloud (moto), a load balancer (HAProxy) and a router (bird with BFD)."""
+"""Routed addresses on real nodes, behind a cloud (moto), a load balancer (HAProxy) and BGP (bird and FRR)."""
 
 from __future__ import annotations
 
@@ -78,6 +78,12 @@ class Routed(Cluster):
             self.write(machine, "/run/bird.conf", ROUTER if machine == "client" else own)
             self.start(machine, "/usr/sbin/bird", "-f", "-c", "/run/bird.conf", "-s", "/run/bird.socket")
 
+    def start_frr(self, node: str) -> None:
+        lines = re.findall(r"```text\n(ip prefix-list.*?)```", BGP_PAGE, re.DOTALL)[0]
+        self.write(node, "/run/frr.conf", lines.replace("198.51.100.254", self.client))
+        daemons = "for one in zebra bfdd bgpd; do /usr/lib/frr/$one --daemon --config_file /dev/null; done"
+        self.start(node, "sh", "-c", f"install -d -o frr -g frr /run/frr; {daemons}; vtysh --inputfile /run/frr.conf")
+
     def until_routed_to(self, address: str, *nodes: str) -> None:
         def next_hops() -> set[str]:
             return set(re.findall(r"via 10.77.9.(\d+)", self.execute("client", "ip", "route", "show", address)))
@@ -155,7 +161,8 @@ def test_load_balancer_follows_the_probe_port_which_closes_with_the_lease(cluste
 
 def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster: Routed) -> None:
     address = "192.0.2.12"
-    cluster.start_birds("client", *NODES)
+    cluster.start_birds("client", "node1")
+    cluster.start_frr("node2")
     cluster.add("web", f"{address} 8001", f"--address {address} --way routed")
     cluster.until_routed_to(address, "node1")
     cluster.quorate("group move web --to node2 --wait")
@@ -171,6 +178,11 @@ def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster:
     print(f"after a power loss: {boot_time_s() - began_s:.1f} s")
     assert "node2" in cluster.fetch(f"{address}:8001")
     cluster.lab.power_on("node1")
+    cluster.until_complete()
+    cluster.lab.power_off("node2")
+    cluster.until_routed_to(address)  # BFD of FRR; the other nodes have no routing daemon now
+    cluster.until_state("node2", "down", "node3")
+    cluster.lab.power_on("node2")
 
 
 def test_pause_of_30_s_stops_nothing_with_the_recommended_lease(cluster: Routed) -> None:

@@ -29,6 +29,7 @@ def group_page(found: GroupExplanation) -> Page:
         able.insert(0, f"{listed(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
     return _page(
         found.headline,
+        Section("What has failed inside its resources", sentences=found.embedded_failures),
         Section(
             "Why", sentences=(*found.why_not_running, *(() if found.running else found.waits_for), *found.why_here)
         ),

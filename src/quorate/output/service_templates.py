@@ -57,7 +57,7 @@ _ADDRESS: Final = Question(
     is_optional=True,
     option="--address",
 )
-_WAYS: Final = (("", "by ARP, in the subnet of the nodes"), ("routed", "by routes, such as those of BGP"))
+_WAYS: Final = (("", "automatic"), ("routed", "by routes, such as those of BGP"))
 _CLOUDS: Final = (
     ("", "none"),
     ("aws-route", "AWS: routes of a VPC"),
@@ -68,14 +68,20 @@ _CLOUDS: Final = (
 _ROUTING: Final = tuple(
     replace(one, is_optional=True, is_routing=True)
     for one in (
-        Question("way", "Traffic arrives", "a probe port or a cloud means routes", values=_WAYS, option="--way"),
+        Question(
+            "way",
+            "Traffic arrives",
+            "automatic: by ARP, unless there is a probe port or a cloud",
+            values=_WAYS,
+            option="--way",
+        ),
         Question("probe_port", "Probe port", "for a load balancer, such as 61000; empty: none", option="--probe-port"),
         Question("provider", "Cloud", "that must be told where the address is", values=_CLOUDS, option="--cloud"),
         Question(
             "route_tables", "Route tables", "for routes of AWS, such as rtb-0a1b,rtb-0c2d", option="--route-tables"
         ),
         Question("token", "API token", "for Hetzner", is_secret=True),
-        Question("cloud_command", "Command", "for another provider", option="--cloud-command"),
+        Question("cloud_command", "Cloud command", "for another provider", option="--cloud-command"),
     )
 )
 CLOUD: Final = "cloud"

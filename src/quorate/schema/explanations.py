@@ -30,6 +30,8 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
     running: bool
     why_here: tuple[str, ...]
     why_not_running: tuple[str, ...] = ()
+    embedded_failures: tuple[str, ...] = ()
+    """What has failed inside resources that keep running, such as a request to a cloud."""
     due_now: tuple[str, ...] = ()
     """What the coordinator will decide about the group in its next step."""
     waits_for: tuple[str, ...] = ()

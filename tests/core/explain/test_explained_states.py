@@ -170,3 +170,8 @@ def test_drained_node_says_what_the_coordinator_does_next_with_its_group() -> No
     assert leaving.startswith("g leaves next")
     assert "n2" in leaving
     assert "cannot leave" not in leaving
+
+
+def test_group_that_runs_names_what_has_failed_inside_its_resources() -> None:
+    found = of_group(reported(ResourceFact(state="online", flags=ResourceFlags(embedded="aws refuses"))))
+    assert found.embedded_failures == ("resource r: aws refuses",)

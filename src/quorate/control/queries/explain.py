@@ -56,6 +56,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
         owner=found.owner_name,
         running=found.running,
         why_here=(*earlier, *found.why_here),
+        embedded_failures=found.embedded_failures,
         why_not_running=_besides(headline, (why for why in findings if why not in found.waits_for)),
         due_now=found.due_now,
         waits_for=_besides(headline, found.waits_for),

@@ -87,6 +87,8 @@ class Explanation(LocalValue):
     resource_steps: Mapping[str, tuple[str, ...]]
     """For each sentence in `why_not_running` about one resource: what would help this resource."""
     nodes: tuple[NodeRank, ...]
+    embedded_failures: tuple[str, ...] = ()
+    """What has failed inside resources that keep running."""
 
     def causes(self) -> tuple[str, ...]:
         """Return `why_not_running` without what only follows from the failure of a resource."""
@@ -141,6 +143,17 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         what_would_help=_without_repetition(maintenance_end, *help_words),
         resource_steps={why: _without_repetition(maintenance_end, *steps) for why, steps in resource_steps.items()},
         nodes=nodes,
+        embedded_failures=_embedded_failures(view, group.id, owner),
+    )
+
+
+def _embedded_failures(view: ClusterView, group: str, owner: int) -> tuple[str, ...]:
+    known, members = view.facts.get((owner, group)), view.resources_of.get(group, {})
+    states = known.record.resources if known is not None and owner in view.authority.up() else {}
+    return tuple(
+        f"resource {members[own].name}: {state.flags.embedded}"
+        for own, state in states.items()
+        if state.flags.embedded and own in members
     )
 
 
