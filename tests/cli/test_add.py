@@ -50,7 +50,7 @@ def test_command_that_the_console_shows_makes_the_same_service(
 ) -> None:
     if template.key == "vm":
         leave_one_node_up(line)
-    given = {one.name: ANSWERS.get(one.name, "nginx") for one in template.questions}
+    given = {one.name: ANSWERS.get(one.name, "nginx") for one in template.questions if not one.is_routing}
     answers = {**given, "template": template.key, "start": "no", "node:node2": "first"}
     command = command_of(answers)
     assert ANSWERS["password"] not in command

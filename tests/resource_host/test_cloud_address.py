@@ -53,6 +53,7 @@ async def commanded(in_virtual_time: None) -> AsyncIterator[Commanded]:
     await made.resource.terminate()
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_start_waits_for_a_read_and_a_stop_never_calls_the_cloud(commanded: Commanded) -> None:
     await commanded.resource.online()
     await commanded.resource.offline()
@@ -62,6 +63,7 @@ async def test_start_waits_for_a_read_and_a_stop_never_calls_the_cloud(commanded
 
 
 @pytest.mark.parametrize(("fault", "words"), [("obeys", "still points at another"), ("answers", "exited with code 1")])
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_start_ends_without_the_cloud_and_the_resource_tries_on(
     commanded: Commanded, fault: str, words: str
 ) -> None:
@@ -76,6 +78,7 @@ async def test_start_ends_without_the_cloud_and_the_resource_tries_on(
     assert (commanded.points_here, commanded.problem) == (True, "")
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_owner_takes_the_address_back_and_warns_if_that_happens_often(commanded: Commanded) -> None:
     await commanded.resource.online()
     for number in range(3):
@@ -89,6 +92,7 @@ async def test_owner_takes_the_address_back_and_warns_if_that_happens_often(comm
     assert not commanded.problem
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_read_that_fails_is_reported_and_changes_nothing(commanded: Commanded) -> None:
     await commanded.resource.online()
     commanded.answers = False

@@ -35,7 +35,7 @@ from quorate.sdk.testing import ConformanceFailure, check_conformance, run_calls
 
 APPLICATION: dict[str, PropertyValue] = {"CommandLine": "server --port 80", "environment": ["MODE=test"], "user": "web"}
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
-NOT_GIVEN: dict[str, PropertyValue] = {"subnet_mask": "", "network": "", "interface_wait_ms": 0}
+NOT_GIVEN: dict[str, PropertyValue] = {"way": "arp", "subnet_mask": "", "network": "", "interface_wait_ms": 0}
 
 
 def test_every_built_in_type_and_family_has_a_case_for_the_kit() -> None:

@@ -20,7 +20,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.sdk.testing import run_calls
 
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
-NOT_GIVEN: dict[str, PropertyValue] = {"subnet_mask": "", "network": "", "interface_wait_ms": 0}
+NOT_GIVEN: dict[str, PropertyValue] = {"way": "arp", "subnet_mask": "", "network": "", "interface_wait_ms": 0}
 
 
 @contextmanager

@@ -27,6 +27,7 @@ CALLED_BY_OTHERS: Final = {
     "makefile",  # http.client
     "main_loop",  # uvicorn
     *(
+        "CloudAddress",
         "Container",
         "GenericApplication",
         "GenericScript",
@@ -34,6 +35,7 @@ CALLED_BY_OTHERS: Final = {
         "IpAddress",
         "LvmVolumeGroup",
         "NetworkName",
+        "ProbePort",
         "ScheduledJob",
         "VirtualMachine",
         "NfsShare",

@@ -1,6 +1,6 @@
 """The resource type Cloud Address: tells a cloud which node gets the traffic for an address (decision 0256).
 
-The address itself is an IP Address, which the lease guards. So a cloud that is wrong or late causes no answer, but
+The address itself is an IP Address, which needs the lease. So a cloud that is wrong or late causes no answer, but
 never answers from two nodes. An error of the cloud is an embedded failure, and never stops anything.
 
 A stop does not call the cloud. So it cannot fail, and cannot take the address from the next owner. A request of the
