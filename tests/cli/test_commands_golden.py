@@ -379,6 +379,7 @@ def test_types_are_searched_and_their_properties_shown(line: CommandLine) -> Non
     assert line.run("type", "list", "address") == golden(
         """
         TYPE
+        cloud_address
         ip_address
         """
     )
