@@ -18,6 +18,7 @@ from quorate.control.groups import move as moving
 from quorate.control.groups import resource as resources
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.copies import describe_copies
 from quorate.core.explain.group import explain_group
 from quorate.core.failover.decide import decide
 from quorate.core.group_run.start_order import StartOrder
@@ -119,6 +120,7 @@ class GroupStage(Stage):
         members = named.group(1).split(",") if named else [f"{name}-r"]
         for before, member in zip(["", *members], members, strict=False):
             spec = ResourceSpec(id=member, name=member, type="t", group=name, depends_on=((before,),) if before else ())
+            spec = replace(spec, can_have_copies=True) if "copies" in fields else spec
             self.cluster.put(keys.SPEC_RESOURCE + member, spec)
         self.settle()
         if not re.search(r"\boffline\b", rest):
@@ -361,7 +363,8 @@ class GroupStage(Stage):
         return int(name.removeprefix("n"))
 
     def _resource(self, name: str) -> str:
-        return name if name in self.cluster.view.resources else f"{name}-r"
+        own, at, node = name.partition("@n")
+        return name if name in self.cluster.view.resources else f"{own}-r{at[:1]}{node}"
 
     def _change_context(self, own_id: str = "") -> ChangeContext:
         self._count += 1
@@ -391,7 +394,7 @@ class GroupStage(Stage):
     def settle(self) -> list[str]:
         """Return every assignment with its cause and first reason, then every group whose state has changed."""
         lines = [self._made(assignment) for assignment in self.cluster.settle()]
-        for group in sorted(self.cluster.view.groups):
+        for group in sorted(self.cluster.view.stored_groups):
             state = self._state(group)
             if self._states.get(group) != state:
                 self._states[group] = state
@@ -399,7 +402,7 @@ class GroupStage(Stage):
         return lines
 
     def _made(self, made: Assignment) -> str:
-        view, name = self.cluster.view, made.group
+        view, name = self.cluster.view, made.group.replace("@", "@n")
         owner, reasons_text = node_name(view, made.owner), "; ".join(in_words(view, reason) for reason in made.reasons)
         what = ""
         match made.phase:
@@ -416,6 +419,11 @@ class GroupStage(Stage):
     def _state(self, group: str) -> str:
         view = self.cluster.view
         known = view.assignments.get(group)
+        if view.groups[group].record.has_copies:
+            copies = describe_copies(view, view.groups[group].record, self.cluster.wall_s())
+            troubles = "".join(f"; n{one.node}: {one.why}" for one in copies.nodes if one.copy and one.why)
+            nodes = ",".join(f"n{node}" for node in copies.working) or "no node"
+            return f"{readable(state_of(view, group))}, works on {nodes}{troubles}"
         if known is None:
             return "nobody's"
         words = f"{readable(state_of(view, group))} on {node_name(view, known.record.owner)}"

@@ -17,6 +17,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Absent, Change, Delete, Equals, Guard, Position, Unchanged, Write
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.replication import ReplicaFact
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
@@ -163,8 +164,9 @@ class SmallCluster:
     def _obey(self, node: int, group: str, command: Command) -> None:
         match command:
             case BringOnline(spec=spec):
-                state = self.failing.get((spec.id, node)) or self.failing.get((spec.id, 0)) or "online"
-                detail = "" if state == "online" else self.errors.get(spec.id, "it does not start")
+                own = stored_id(spec.id)
+                state = self.failing.get((own, node)) or self.failing.get((own, 0)) or "online"
+                detail = "" if state == "online" else self.errors.get(own, "it does not start")
                 self._host_reports(node, group, spec.id, state, detail, self.flags.get(spec.id, NO_FLAGS))
             case TakeOffline(resource=resource) | End(resource=resource) if resource in self.stuck:
                 self._host_reports(node, group, resource, "unable_to_stop", self.errors[resource], NO_FLAGS)

@@ -13,6 +13,7 @@ from quorate.control.execution.lookup import whole_number
 from quorate.control.groups.replicas import requested_node, why_not_back
 from quorate.control.queries.explain import now
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.decision_time import CLOCK_DIFFERENCE_S
 from quorate.core.drills import drill_sentence
 from quorate.core.explain.group import explain_group
@@ -26,6 +27,7 @@ from quorate.core.reasons import in_words, node_name
 from quorate.model import keys
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, error, limited_problems, warning
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import CORE_GROUP, should_be_online, wants_online
 
 MOST_FINDINGS: Final = 3
@@ -49,6 +51,9 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     if requested_node(view, done):
         return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
+    if not found.why_not_running and (is_copy(group) or view.groups[group].record.has_copies):
+        reason = "; ".join(found.waits_for) or "other nodes have the copies"
+        return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _runs(view, group):
         return (_not_on_target(view, group, began_s),)
     name, details = found.group, _explain_command(found.group)
@@ -82,6 +87,7 @@ def _group_of(view: ClusterView, done: ChangeResult) -> str:
     """Return the id of the group that a change is about. Other changes keep their own id."""
     resource = view.resources.get(done.id)
     group = resource.record.group if resource else done.id
+    group = group if group in view.groups else stored_id(group)  # the group of a copy that does not run says why
     return CORE_GROUP if group == view.cluster_spec.id else group
 
 
@@ -103,6 +109,8 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
     if intent.eviction is None and not intent.drain:
         return (error("drain_cancelled", where=done.name, node=done.name),)
     found = [_cannot_leave(view, group, node) for group in stuck_groups(view, node)]
+    for copy in filter(is_copy, wait.groups_of(view, node)):
+        found += failure_reasons(context, ChangeResult(id=copy, name=view.group_name(copy)), 0.0)
     if intent.eviction and (obstacle := vote_obstacle(view, node)):
         steps = steps_before_vote_removal(view, context.wall_time_s(), node)
         found.insert(0, error("node_keeps_vote", where=done.name, node=done.name, reason=obstacle, steps=steps))

@@ -302,6 +302,7 @@ _SINGLE_ROUTES: Final = (
         "/v1/groups/{name}/stop",
         change_by(group.group_offline, lambda _, done: wait.group_offline(done.id)),
         "ignore_locked",
+        "force",
     ),
     _operator_route(
         "/v1/groups/{name}/restart",

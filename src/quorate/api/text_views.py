@@ -44,7 +44,11 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
 
     After the refusal, the caller asks for JSON. Without this check, the service would make the same long list twice.
     """
-    objects = {"/v1/cluster": len(view.groups), "/v1/groups": len(view.groups), "/v1/resources": len(view.resources)}
+    objects = {
+        "/v1/cluster": len(view.stored_groups),
+        "/v1/groups": len(view.stored_groups),
+        "/v1/resources": len(view.stored_resources),
+    }
     if min(objects.get(path, 0), limit or MAX_LIMIT) > MAX_OBJECTS:
         raise _too_long()
 

@@ -31,6 +31,16 @@ from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, Forced
 from quorate.model.quorum.store_member import MemberFact
 from quorate.model.quorum.witness_host import EnrolledWitness
 from quorate.model.records import Change, KeyValue, Position
+from quorate.model.resources.copies import (
+    AT,
+    copy_id,
+    copy_node,
+    group_of_copy,
+    intent_of_copy,
+    may_be_copied,
+    resource_of_copy,
+    stored_id,
+)
 from quorate.model.resources.names import full_name
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.replication import ReplicaFact, ReplicationRecord
@@ -91,6 +101,16 @@ class ClusterView:
         self.fault_domains: Known[FaultDomainTree] | None = None
         self.node_intents: dict[int, Known[NodeIntent]] = {}
         self.groups: dict[str, Known[GroupSpec]] = {}
+        """All groups, and the copies that have an assignment. So are `intents`, `resources` and `resources_of`."""
+        self.stored_groups: dict[str, Known[GroupSpec]] = {}
+        self.stored_resources: dict[str, Known[ResourceSpec]] = {}
+        """The groups and resources that people have configured, without their copies."""
+        self.copies: dict[str, dict[int, str]] = {}
+        """The ids of the copies of each stored group that have an assignment, by node."""
+        self.copied: dict[str, GroupSpec] = {}
+        """The groups with copies, by name in lower case."""
+        self.needing: dict[str, GroupSpec] = {}
+        """The stored groups that need copies of other groups."""
         self.sets: dict[str, Known[GroupSetSpec]] = {}
         self.intents: dict[str, Known[GroupIntent]] = {}
         self.resources: dict[str, Known[ResourceSpec]] = {}
@@ -261,16 +281,20 @@ class ClusterView:
         elif key.startswith(keys.ASSIGNMENT):
             group = key.removeprefix(keys.ASSIGNMENT)
             put(self.assignments, group, Assignment)
+            if (at := copy_node(group)) and (value is None or group not in self.groups):
+                _replace_entry(self.copies, stored_id(group), at, None if value is None else group)
+                self._make_copy(group)
             self._count_group(group)
             self.touched.add(group)
         elif key.startswith(keys.INTENT_GROUP):
             group = key.removeprefix(keys.INTENT_GROUP)
             put(self.intents, group, GroupIntent)
+            self._make_copies(group)
             self._count_group(group)
             self.touched.add(group)
         elif key.startswith(keys.SPEC_GROUP):
             group = key.removeprefix(keys.SPEC_GROUP)
-            put(self.groups, group, GroupSpec)
+            self._store_group(group, None if value is None else Known(decode(value, GroupSpec, key), revision))
             source = self.groups[group].record.reads_from.casefold() if value is not None else ""
             if source != self.readers.get(group, ""):
                 others = {reader: name for reader, name in self.readers.items() if reader != group}
@@ -287,6 +311,9 @@ class ClusterView:
         elif key.startswith(keys.SPEC_NODE):
             put(self.nodes, int(key.removeprefix(keys.SPEC_NODE)), NodeSpec)
             self._count_votes()
+            for copies in self.copies.values():  # they have the name of their node
+                if (copy := copies.get(int(key.removeprefix(keys.SPEC_NODE)))) is not None:
+                    self._make_copy(copy)
             self.touched_all = True
         elif key.startswith(keys.SPEC_SET):
             put(self.sets, key.removeprefix(keys.SPEC_SET), GroupSetSpec)
@@ -358,6 +385,50 @@ class ClusterView:
             self.cluster = None if value is None else Known(decode(value, ClusterSpec, key), revision)
             self.touched_all = True
 
+    def _store_group(self, group: str, known: Known[GroupSpec] | None) -> None:
+        if (former := self.stored_groups.get(group)) is not None and former.record.has_copies:
+            self.copied = {name: spec for name, spec in self.copied.items() if spec.id != group}
+            self.touched.update(self.needing)
+        self.needing.pop(group, None)
+        if known is None:
+            self.groups.pop(group, None)
+            self.stored_groups.pop(group, None)
+        else:
+            self.groups[group] = self.stored_groups[group] = known
+            if known.record.has_copies:
+                self.copied[known.record.name.casefold()] = known.record
+            if known.record.needs_copy_of:
+                self.needing[group] = known.record
+        self._make_copies(group)
+
+    def _make_copies(self, group: str) -> None:
+        for copy in self.copies.get(group, {}).values():
+            self._make_copy(copy)
+
+    def _make_copy(self, copy: str) -> None:
+        """Bring a copy up to date with its stored group. Its records have the revisions of the stored ones.
+
+        Whatever the database contains, a copy never has a resource that must exist only once.
+        """
+        node, stored = copy_node(copy), self.stored_groups.get(stored_id(copy))
+        for resource in self.resources_of.pop(copy, {}):
+            self.resources.pop(resource, None)
+        self.intents.pop(copy, None)
+        if stored is None or copy not in self.assignments:
+            self.groups.pop(copy, None)
+        else:
+            name = self.nodes[node].record.name if node in self.nodes else str(node)
+            self.groups[copy] = Known(group_of_copy(stored.record, node, name), stored.revision)
+            if (intent := self.intents.get(stored.record.id)) is not None:
+                wanted = intent_of_copy(intent.record, node) if stored.record.has_copies else GroupIntent()
+                self.intents[copy] = Known(wanted, intent.revision)
+            members = self.resources_of[copy] = {}
+            for spec in filter(may_be_copied, self.resources_of.get(stored.record.id, {}).values()):
+                made = members[copy_id(spec.id, node)] = resource_of_copy(spec, node)
+                self.resources[made.id] = Known(made, self.resources[spec.id].revision)
+        self._count_group(copy)
+        self.touched.add(copy)
+
     def _touch_group_of(self, resource: str) -> None:
         if (known := self.resources.get(resource)) is not None:
             self.touched.add(known.record.group)
@@ -387,15 +458,18 @@ class ClusterView:
         resource = key.removeprefix(keys.SPEC_RESOURCE)
         former = self.resources.pop(resource, None)
         if former is not None:
+            del self.stored_resources[resource]
             _replace_entry(self.resources_of, former.record.group, resource, None)
             self._name_counts[former.record.name.casefold()] -= 1
             self.touched.add(former.record.group)
+            self._make_copies(former.record.group)
         if value is not None:
             spec = decode(value, ResourceSpec, key)
-            self.resources[resource] = Known(spec, revision)
+            self.resources[resource] = self.stored_resources[resource] = Known(spec, revision)
             _replace_entry(self.resources_of, spec.group, resource, spec)
             self._name_counts[spec.name.casefold()] = self._name_counts.get(spec.name.casefold(), 0) + 1
             self.touched.add(spec.group)
+            self._make_copies(spec.group)
 
     # ---------------------------------------------------------------- questions
 
@@ -502,12 +576,25 @@ class ClusterView:
         return {reader for reader, source in self.readers.items() if source in names}
 
     def followers_of(self, groups: Collection[str]) -> set[str]:
-        """Return the groups that may have to move because one of these groups has moved."""
+        """Return the groups that may have to move, or to change their copies, because one of these has changed."""
+        stored = {stored_id(group) for group in groups} if self.copies or self.copied else set()
+        names = {name for name, spec in self.copied.items() if spec.id in stored}
+        stored |= {own for own, spec in self.needing.items() if names & {n.casefold() for n in spec.needs_copy_of}}
         specs = (self.groups[group].record for group in groups if group in self.groups)
         classes = {name.casefold() for spec in specs for name in spec.affinity_class_names}
         bound = (known.record for known in self.groups.values() if known.record.affinity_enforced) if classes else ()
         companions = {spec.id for spec in bound if not classes.isdisjoint(map(str.casefold, spec.affinity_class_names))}
-        return companions | self.readers_of(groups)
+        return companions | self.readers_of(groups) | stored
+
+    def running_as(self, group: str) -> list[str]:
+        """Return the ids under which a group has assignments: its own id, or the ids of its copies by node."""
+        copies = [copy for _, copy in sorted(self.copies.get(group, {}).items())]
+        return [group, *copies] if group in self.assignments else copies
+
+    def group_name(self, group: str) -> str:
+        """Return the name of a group, also that of a copy which does not exist at present."""
+        spec, node = self.groups[stored_id(group)].record, copy_node(group)
+        return f"{spec.name}{AT}{self.nodes[node].record.name if node in self.nodes else node}" if node else spec.name
 
     def member(self, group: str, name: str) -> ResourceSpec | None:
         """Return the resource with this name in the group with this id, without regard to case."""
@@ -523,7 +610,8 @@ class ClusterView:
         """Return the name for messages and proposed commands: with the group if another resource has the same name."""
         folded, known = spec.name.casefold(), self.resources.get(spec.id)
         is_counted = known is not None and known.record.name.casefold() == folded
-        return self.full_name(spec) if self._name_counts.get(folded, 0) > is_counted else spec.name
+        is_ambiguous = self._name_counts.get(folded, 0) > is_counted or AT in spec.id
+        return self.full_name(spec) if is_ambiguous else spec.name
 
     def find(self, table: dict[str, Known[N]], name: str) -> N | None:
         """Return the object in `table` whose name is `name`, without regard to case (I-13)."""

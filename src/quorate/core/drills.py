@@ -125,7 +125,9 @@ def _node_failure_objections(view: ClusterView, drill: Drill, name: str, wall_s:
 
 def groups_that_do_not_work(view: ClusterView, wall_s: float) -> list[str]:
     """Return the names of the groups that should work, but do not."""
-    causes = ((known.record.name, interruption_cause(view, group, wall_s)) for group, known in view.groups.items())
+    causes = (
+        (known.record.name, interruption_cause(view, group, wall_s)) for group, known in view.stored_groups.items()
+    )
     return sorted(name for name, cause in causes if cause is not None and cause not in NOT_COUNTED)
 
 

@@ -8,6 +8,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.model.resources.agents import is_agent
+from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 
@@ -17,10 +18,10 @@ def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall
     `noted` has the resources that the node has started and never stopped, also deleted ones. Only these may be stopped,
     and they come first. Somebody else has started all others, perhaps on purpose.
     """
-    agents = (resource for resource, known in view.resources.items() if is_agent(known.record.type))
+    agents = (resource for resource, known in view.stored_resources.items() if is_agent(known.record.type))
     found: dict[str, bool] = {}
     for resource in (*noted, *agents):
-        known = view.resources.get(resource)
+        known = view.resources.get(resource) or view.resources.get(stored_id(resource))
         if known is None:
             found[resource] = find_maintenance(view, "", node, wall_s) is None
         elif not _belongs_on(view, known.record, node):
@@ -40,7 +41,7 @@ def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
 
 def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the resource should run on the node. Its start then handles whatever is there."""
-    known = view.assignments.get(spec.group)
+    known = view.assignments.get(copy_id(spec.group, node)) or view.assignments.get(spec.group)
     return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
+from quorate.model.resources.copies import copy_node
 from quorate.model.resources.units import UnitState, unit_of
-from quorate.model.resources.workload import Reason, ResourceSpec
+from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
 def units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
@@ -32,14 +33,15 @@ def need_of_stop(view: ClusterView, spec: ResourceSpec) -> str:
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 
 
-def uncontrolled_unit(view: ClusterView, owner: int, units: Iterable[str]) -> Reason | None:
+def uncontrolled_unit(view: ClusterView, now: Assignment, units: Iterable[str]) -> Reason | None:
     """Return a reason with the first unit that might still run outside of the cluster on a node that is up.
 
     Return None if the owner may start all units. On the owner itself, a unit may still run: its resource host then
-    handles it as `already_running_action` says.
+    handles it as `already_running_action` says. The unit of a copy may run on every other node.
     """
+    owner = now.owner
     for unit in units:
-        for node in sorted(view.authority.up()):
+        for node in [owner] if copy_node(now.group) else sorted(view.authority.up()):
             state = unit_state(view, node, unit)
             if node == owner and state == "missing":
                 return Reason(code="unit_missing", node=node, subject=unit)

@@ -25,7 +25,7 @@ def resource_binding(resource: str, name: str) -> str:
 
     It cannot be decrypted for any other one.
     """
-    return f"resource/{resource}/{name}"
+    return f"resource/{resource.partition('@')[0]}/{name}"  # all copies of a resource have its secrets
 
 
 def fence_binding(device: str, name: str) -> str:

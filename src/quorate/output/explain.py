@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import replace
 from quorate.model.shown_text import listed, readable
+from quorate.output.copies import copies_section
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
@@ -27,6 +28,12 @@ def group_page(found: GroupExplanation) -> Page:
     able = [node.why for node in others if node.rank and node.node not in equal]
     if equal and not found.headline.endswith(" equally good."):
         able.insert(0, f"{listed(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
+    if found.copies is not None:  # its table says these sentences
+        told = "; ".join(one.detail for one in found.copies.nodes)
+        why, waits = (
+            tuple(one for one in both if one not in told) for both in (found.why_not_running, found.waits_for)
+        )
+        found = replace(found, why_not_running=why, waits_for=waits)
     return _page(
         found.headline,
         Section("What has failed inside its resources", sentences=found.embedded_failures),
@@ -37,6 +44,7 @@ def group_page(found: GroupExplanation) -> Page:
         Section("What the cluster does next", sentences=found.due_now),
         Section("What would help", sentences=found.what_would_help),
         *replicas_section(found.replication),
+        *copies_section(found.copies),
         Section("Other nodes that can run it, the best first", sentences=tuple(able)),
         Section("Nodes that cannot run it", sentences=tuple(node.why for node in others if not node.rank)),
     )

@@ -9,6 +9,7 @@ from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import counted, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
+from quorate.output.copies import copies_section, place_of
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.fencing import fence_page, fence_table, fence_test_page
 from quorate.output.forecast import forecast_page, preview_page
@@ -302,7 +303,7 @@ def _nodes(nodes: tuple[NodeView, ...]) -> Table:
 
 def _groups(groups: tuple[GroupView, ...]) -> Table:
     def owner(group: GroupView) -> str:
-        return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner or "-"
+        return place_of(group) or "-"
 
     def differing(group: GroupView) -> str:
         """Return the resources whose state the group's state does not tell."""
@@ -373,7 +374,7 @@ def _group(group: GroupView) -> Page:
     facts = (
         ("group", group.name),
         ("state", f"{readable(group.state)} (desired state: {group.desired_state})"),
-        ("owner", group.owner or "none"),
+        ("owner", group.owner or "none") if group.copies is None else ("works on", group.copies.place),
         *((("preferred owners", ", ".join(group.preferred_owners)),) if group.preferred_owners else ()),
         *((("depends on", group.depends_on),) if group.depends_on else ()),
         *((("flags", ", ".join(readable(flag) for flag in group.flags)),) if group.flags else ()),
@@ -386,7 +387,7 @@ def _group(group: GroupView) -> Page:
     if why:
         sections.append(Section("Why it came to this node, as things were then", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
-    sections += replicas_section(group.replication)
+    sections += (*replicas_section(group.replication), *copies_section(group.copies))
     return Page(tuple(sections))
 
 

@@ -42,6 +42,7 @@ MANIFEST: Final = Manifest(
     display_name="Container",
     description="A container that Podman runs. The resource is online while the container runs.",
     handle_kinds=("process",),
+    can_have_copies=True,
     can_be_suspended=True,
     separate_monitor=False,
     properties=(

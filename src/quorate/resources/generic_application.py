@@ -45,6 +45,7 @@ MANIFEST: Final = Manifest(
     display_name="Generic Application",
     description="Any program. The resource is online while the program runs, and fails if the program ends by itself.",
     handle_kinds=("process",),
+    can_have_copies=True,
     can_be_suspended=True,
     separate_monitor=False,
     watches_itself=True,

@@ -44,6 +44,7 @@ MANIFEST: Final = Manifest(
     description="Any service with a script that starts, stops and checks it. The script has the exit codes of an init "
     "script: 0 after a successful start or stop; `status` returns 0 if the service runs, and 3 if it is stopped.",
     handle_kinds=("process",),
+    can_have_copies=True,
     can_be_suspended=True,
     separate_monitor=False,
     properties=(

@@ -26,6 +26,7 @@ MANIFEST: Final = Manifest(
     display_name="Probe Port",
     description="A TCP port that is open only where the group runs, for the health probes of a load balancer.",
     handle_kinds=("process",),
+    can_have_copies=True,
     separate_monitor=False,
     properties=(
         PropertyDefinition(

@@ -121,6 +121,7 @@ def unit_type(type_name: str) -> type[SystemdUnit]:
         display_name=f"systemd unit {name}",
         description=f"The systemd unit {name}{SUFFIX}. The resource is online while systemd says that it is active.",
         handle_kinds=("unit",),
+        can_have_copies=True,
         can_be_suspended=True,
         characteristics=Characteristic.SINGLE_CLUSTER_INSTANCE.value,
         separate_monitor=False,

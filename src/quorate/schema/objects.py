@@ -218,6 +218,26 @@ class ReplicationView(Value, frozen=True, kw_only=True):
     """True if fewer replicas follow the primary than the property `required_standbys` demands."""
 
 
+class CopyView(Value, frozen=True, kw_only=True):
+    """Shows what one node has of a group with copies."""
+
+    node: str
+    state: GroupState
+    detail: str = ""
+    """Why no copy works there, or why the copy should end."""
+
+
+class CopiesView(Value, frozen=True, kw_only=True):
+    """Shows where the copies of a group work. `GET /v1/groups/GROUP@NODE` shows one of them as a group."""
+
+    place: str
+    """Where the group works, in words: `2 of 3 nodes`."""
+    working: int
+    wanted: int
+    """How many copies would run if all nodes were up."""
+    nodes: tuple[CopyView, ...] = ()
+
+
 class GroupView(Value, frozen=True, kw_only=True):
     """Shows the state and settings of a group."""
 
@@ -248,6 +268,8 @@ class GroupView(Value, frozen=True, kw_only=True):
     resources: tuple[ResourceView, ...] = ()
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
+    copies: CopiesView | None = None
+    """The copies, if the group has some. Such a group has no owner, and is online as long as one copy is."""
     properties: dict[str, PropertyValue] = {}
     depends_on: str = ""
     """The groups and group sets that the group waits for."""

@@ -41,8 +41,11 @@ def group() -> None:
     metavar="NAME=VALUE",
     help="Set a property of the group, for example priority=3000. Repeat the option for more properties.",
 )
+@click.option("--copies", metavar="NUMBER|all", help="Run the group on so many nodes at once, or on all. Default: 1.")
 @changes
-def create(session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...]) -> None:
+def create(
+    session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...], copies: str | None
+) -> None:
     r"""Create an empty group that is offline.
 
     `quorate resource create` adds resources to the group, and `quorate group start` starts the group.
@@ -50,10 +53,12 @@ def create(session: Session, name: str, preferred: str, failback: str | None, pr
     \b
     Example:
       quorate group create web --preferred node1,node2 --failback immediate
+      quorate group create proxy --copies all
     """
     from quorate.model.common_properties import GROUP, find_common
     from quorate.schema.groups import NewGroup
 
+    properties += (f"copies={copies}",) if copies is not None else ()
     request = NewGroup(
         name=name,
         preferred_owners=split_names(preferred),
@@ -122,18 +127,21 @@ def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ig
 @group.command()
 @click.argument("name", metavar="GROUP")
 @ignore_locked
+@click.option("--force", is_flag=True, help="Stop all copies of the group, even if other groups need them.")
 @changes
-def stop(session: Session, name: str, ignore_locked: bool) -> None:
+def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
     r"""Stop a group, and keep it offline.
 
     All resources of the group stop. A move that has not begun is cancelled. The group stays offline until somebody
-    starts it again with `quorate group start`.
+    starts it again with `quorate group start`. GROUP@NODE stops only the copy on that node, after the groups that need
+    it have left.
 
     \b
     Example:
       quorate group stop web --wait
+      quorate group stop proxy@node2 --wait
     """
-    changed = session.change("POST", "groups", name, "stop", ignore_locked=ignore_locked)
+    changed = session.change("POST", "groups", name, "stop", ignore_locked=ignore_locked, force=force)
     session.finish(changed, "offline", "is stopping")
 
 

@@ -9,6 +9,7 @@ from quorate.model.base import LocalValue
 from quorate.model.shown_text import capitalized, counted, listed, printable_text, readable
 from quorate.output.actions import Kind
 from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, stranded
+from quorate.output.copies import place_of, runs_on
 from quorate.output.signs import Sign, sign_of_group, sign_of_node, sign_of_resource
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
@@ -64,7 +65,7 @@ def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]
             (_heading("resource", "state", "type", "since", "reason"), [_resource(summary, one) for one in resources])
         ]
     elif place.kind == "nodes":
-        found = [_groups(summary, (group for group in status.groups if group.owner == place.name))]
+        found = [_groups(summary, (group for group in status.groups if runs_on(group, place.name)))]
     else:
         nodes = [_node(summary, node) for node in sorted(status.nodes, key=lambda node: node.name)]
         found = [(_heading("node", "state", "role", "vote", "groups"), nodes), _groups(summary, status.groups)]
@@ -138,11 +139,11 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
     cells = (
         Cell(printable_text(group.name)),
         shown_sign(sign),
-        Cell(f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner),
+        Cell(place_of(group)),
         Cell(summary.clock.when(changed_at) if changed_at else ""),
         note,
     )
-    place = f" on {group.owner}" if group.owner else ""
+    place = f" on {group.owner or place_of(group)}" if place_of(group) else ""
     return Row(cells, "groups", group.name, _sentences(f"{group.name}: {sign[1]}{place}", more))
 
 

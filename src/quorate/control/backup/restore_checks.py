@@ -139,7 +139,7 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
             f"resource/{view.resource_name(resource)}",
             _resource(wanted, resource, view.resources_of.get(resource.group, {}), types),
         )
-    for members in view.resources_of.values():
+    for members in (view.resources_of.get(group, {}) for group in view.stored_groups):
         first = next(iter(members.values()), None)
         if first is not None:
             yield from resource_cycle_problems(

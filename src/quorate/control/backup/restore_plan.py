@@ -35,6 +35,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import Absent, Guard, Put, Snapshot, Unchanged, Write, guard
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.secret import Secret
@@ -85,7 +86,7 @@ def find_differences(
     Removed groups come first, because their names become free for other groups.
     """
     kept_names = {keys.name("group", spec.name) for spec in wanted.groups.values()}
-    removed_groups = sorted(group for group in view.groups if group not in wanted.groups)
+    removed_groups = sorted(group for group in view.stored_groups if group not in wanted.groups)
     found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _restored_types(view, wanted)
     members = wanted.members()
     for group in sorted(wanted.groups):
@@ -268,7 +269,7 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
         unit.guards.append(guard(keys.ASSIGNMENT + group, assignment))
         unit.writes.append(delete(keys.ASSIGNMENT + group))
     for (node, of), fact in view.facts.items():
-        if of == group:
+        if stored_id(of) == group:
             # No resource of the group may have started meanwhile.
             unit.guards.append(guard(keys.fact_group(node, of), fact))
             unit.writes.append(delete(keys.fact_group(node, of)))

@@ -125,7 +125,7 @@ def addresses_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
         except ValueError:
             return value in spec.prefixes
 
-    found = [k.record for k in view.resources.values() if k.record.type == "ip_address"]
+    found = [k.record for k in view.stored_resources.values() if k.record.type == "ip_address"]
     return tuple(
         sorted(
             view.resource_name(r)

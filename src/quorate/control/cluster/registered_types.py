@@ -118,7 +118,7 @@ def unregister_type(view: ClusterView, name: str, change_context: ChangeContext)
 
 
 def _users(view: ClusterView, name: str) -> list[ResourceSpec]:
-    users = (known.record for known in view.resources.values() if known.record.type == name)
+    users = (known.record for known in view.stored_resources.values() if known.record.type == name)
     return sorted(users, key=lambda spec: spec.name.casefold())
 
 

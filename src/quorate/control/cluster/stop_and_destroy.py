@@ -52,7 +52,7 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
                     override="--yes",
                     cluster=cluster.name,
                     nodes=counted(len(view.nodes), "node"),
-                    groups=counted(len(view.groups), "group"),
+                    groups=counted(len(view.stored_groups), "group"),
                 )
             ]
         )

@@ -33,8 +33,8 @@ def delete_unlisted(commands: FileCommands) -> None:
         _delete(
             commands, f"group_sets.{group_set.name}", keys.SPEC_SET + group_set.id, group_sets.delete_set, group_set.id
         )
-    left = [known.record for known in view.groups.values() if is_unlisted(known.record, listed_groups)]
-    unlisted = [known.record for known in view.resources.values() if is_unlisted(known.record, members)]
+    left = [known.record for known in view.stored_groups.values() if is_unlisted(known.record, listed_groups)]
+    unlisted = [known.record for known in view.stored_resources.values() if is_unlisted(known.record, members)]
     left_ids = {group.id for group in left}
     for spec in _dependents_first(unlisted):
         if spec.group not in left_ids:

@@ -68,7 +68,7 @@ def present_configuration(
         spec.name: replace(
             _group_with_resources(view, types, spec, mark), state=desired_state(view, spec.id) if states else None
         )
-        for spec in _sorted(view.groups.values())
+        for spec in _sorted(view.stored_groups.values())
         if mark is None or spec.managed_by == mark
     }
     sets = {
@@ -109,7 +109,7 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
 def secret_notes(view: ClusterView, configuration: Configuration) -> list[str]:
     """Return the command that sets each secret which the configuration names."""
     resources = {full_name(group, name) for group, one in configuration.groups.items() for name in one.resources}
-    holders = [spec for spec in _sorted(view.resources.values()) if view.full_name(spec) in resources]
+    holders = [spec for spec in _sorted(view.stored_resources.values()) if view.full_name(spec) in resources]
     devices = [spec for spec in _sorted(view.fence_devices.values()) if spec.name in configuration.fence_devices]
     receivers = [one for one in _sorted(view.alert_receivers.values()) if one.name in configuration.alert_receivers]
     all_holders: list[Holder] = [*holders, *devices, *receivers]

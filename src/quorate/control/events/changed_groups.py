@@ -8,6 +8,7 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
+from quorate.model.resources.copies import stored_id
 from quorate.schema.events import DatabaseChange
 
 CHANGES_KEPT: Final = 200
@@ -28,7 +29,7 @@ class ChangedGroups:
         for key in changed or ():
             if key.startswith(_WITHOUT_EFFECT):
                 continue
-            known = view.groups.get(_group_of(view, key))
+            known = view.groups.get(stored_id(_group_of(view, key)))
             if known is None:
                 others = True  # also if the group was deleted
             else:

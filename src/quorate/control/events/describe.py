@@ -217,7 +217,7 @@ class EventDescriptions:
                 yield ClusterEvent(code, name, {"node": node})
 
     def _describe_group(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
-        known, former = view.groups.get(group), self._names.get(group)
+        known, former = view.stored_groups.get(group), self._names.get(group)
         if known is not None and former is None:
             self._names[group] = known.record.name
             yield ClusterEvent("group_created", known.record.name)
@@ -236,7 +236,7 @@ class EventDescriptions:
         self._assignments[group] = record
         if before is not None and before.number == record.number:
             return
-        name = self._names.get(group) or group
+        name = view.groups[group].record.name if group in view.groups else group
         reasons = tuple(in_words(view, reason) for reason in record.reasons)
         data: Data = {"owner": record.owner, "number": record.number, "cause": record.cause}
         words = {"owner": node_name(view, record.owner), "cause": cause_sentence(record.cause)}

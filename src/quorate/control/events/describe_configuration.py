@@ -90,8 +90,8 @@ def _name(record: Value) -> str:
 def _all(view: ClusterView) -> Iterator[str]:
     yield from (keys.SPEC_CLUSTER, keys.SPEC_QUORUM, keys.SPEC_FAULT_DOMAINS)
     yield from (f"{keys.SPEC_NODE}{node}" for node in view.nodes)
-    yield from (keys.SPEC_GROUP + group for group in view.groups)
-    yield from (keys.SPEC_RESOURCE + resource for resource in view.resources)
+    yield from (keys.SPEC_GROUP + group for group in view.stored_groups)
+    yield from (keys.SPEC_RESOURCE + resource for resource in view.stored_resources)
     yield from (keys.SPEC_SET + one for one in view.sets)
     yield from (keys.SPEC_FENCE + device for device in view.fence_devices)
     yield from (keys.SPEC_ALERT + receiver for receiver in view.alert_receivers)

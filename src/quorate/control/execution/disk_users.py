@@ -29,7 +29,7 @@ def disk_user_problems(view: ClusterView, types: TypeCatalogue, disk: str, where
     """Return a problem for each resource that has a disk of this name."""
     return [
         error("disk_of_resource", where=where, disk=disk, resource=view.full_name(other.record))
-        for other in view.resources.values()
+        for other in view.stored_resources.values()
         if disk in other.record.properties.values() and disk in _disks(types, other.record).values()
     ]
 

@@ -15,6 +15,7 @@ from quorate.control.execution.change import Change, ChangeContext
 from quorate.control.execution.change_record import with_former_values
 from quorate.control.execution.clear_secrets import with_clear_secret_warnings
 from quorate.control.execution.context import Context
+from quorate.control.execution.copy_rules import copy_problems
 from quorate.control.execution.resource_types import with_types_read
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -147,7 +148,10 @@ async def _execute(
     is_current = bool(read_keys)
 
     async def decide() -> Change[A]:
-        return with_clear_secret_warnings(context.view, command(context.view, snapshot, change_context))
+        change = command(context.view, snapshot, change_context)
+        if problems := copy_problems(context.view, change.writes, change_context.types):
+            raise Refused(problems)
+        return with_clear_secret_warnings(context.view, change)
 
     for _ in range(MAX_ATTEMPTS):
         if read_keys:

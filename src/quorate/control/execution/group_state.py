@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.copies import may_be_active
 from quorate.core.failover.first_data import CREATING, creates_first_data
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.model.base import replace
+from quorate.model.resources.copies import copy_id
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
@@ -20,6 +22,20 @@ from quorate.model.resources.workload import (
     wants_online,
 )
 
+_MOST_ACTIVE_FIRST = ("unable_to_stop", "online", "starting", "stopping", "failed", "cannot_anywhere", "cannot_here")
+
+
+def most_active(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
+    """Return the resource of the copy that stands for all copies: one that runs, if there is one.
+
+    Return the resource itself if its group has no copies.
+    """
+    nodes = sorted(view.copies.get(resource.group, ()))
+    copies = [known.record for node in nodes if (known := view.resources.get(copy_id(resource.id, node)))]
+    living = [one for one in copies if may_be_active(view, view.assignments[one.group].record)]
+    states = {one.id: resource_fact(view, one).state for one in living}
+    return next((one for state in _MOST_ACTIVE_FIRST for one in living if states[one.id] == state), resource)
+
 
 def assignment_of(view: ClusterView, group: str) -> Assignment | None:
     """Return the assignment of the group, which names its owner. Return None if the group has no assignment."""
@@ -32,6 +48,7 @@ def resource_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
 
     Without such a report, the resource counts as offline (rule 14).
     """
+    resource = most_active(view, resource) if view.copies.get(resource.group) else resource
     fact = last_report(view, resource.group)
     known = fact.resources.get(resource.id) if fact is not None else None
     return known or ResourceFact(state="offline")
@@ -56,6 +73,8 @@ def is_acknowledged(view: ClusterView, group: str) -> bool:
     Without this check, a group could look offline although it has just been told to come online and then to go offline.
     Return True also if the group has no living owner, because nobody has to acknowledge the intent then.
     """
+    if copies := view.copies.get(group):
+        return all(is_acknowledged(view, copy) for copy in copies.values())
     intent, assignment = view.intents.get(group), assignment_of(view, group)
     if intent is None or assignment is None:
         return True
@@ -71,6 +90,7 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
 
     People see the state that the owner last reported, unless the owner's incarnation is over (rule 14).
     """
+    resource = most_active(view, resource) if view.copies.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
@@ -100,8 +120,14 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     """Return the state of a group, which follows from the states of its resources.
 
     A group without resources is offline. Resources that are not critical and could not start are ignored. If the
-    cluster does not start the group although it should be online, the group is on hold.
+    cluster does not start the group although it should be online, the group is on hold. A group with copies is online
+    as long as one copy is.
     """
+    if view.copies.get(group) or (group in view.groups and view.groups[group].record.has_copies):
+        present = {state_of(view, copy) for copy in view.copies.get(group, {}).values()}
+        order: tuple[GroupState, ...] = ("online", "partly_online", "starting", "suspended", "failed", "stopping")
+        is_held = not present and wants_online(view.intent(group)) and bool(view.resources_of.get(group))
+        return next((state for state in order if state in present), "on_hold" if is_held else "offline")
     intent, assignment = view.intent(group), assignment_of(view, group)
     members = view.resources_of.get(group, {}).values()
     states = [
@@ -133,7 +159,7 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     intent = view.intent(group)
     wanted = wants_online(intent)
     quiet = all(resource_fact(view, resource).state in STOPPED_STATES for resource in members.values())
-    return not wanted and quiet and is_acknowledged(view, group)
+    return not wanted and quiet and is_acknowledged(view, group) and not view.copies.get(group)
 
 
 def is_in_desired_state(view: ClusterView, group: str) -> bool:

@@ -20,6 +20,7 @@ from quorate.model.incident import Incident, incident_sort_key
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
 from quorate.model.records import Guard, guard
+from quorate.model.resources.copies import AT, copy_id, stored_id
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 
@@ -36,22 +37,60 @@ def require(find: Callable[[ClusterView, str, list[Problem]], T | None], view: C
 
 
 def find_group(view: ClusterView, name: str, problems: list[Problem], where: str = "group") -> GroupSpec | None:
-    """Return the group with this name or id."""
-    found = view.groups.get(name)
-    spec = found.record if found else view.find(view.groups, name)
-    if spec is None:
-        problems.append(unknown_name("group", name, [k.record.name for k in view.groups.values()], where))
+    """Return the stored group with this name or id. A copy is refused, because it has no records of its own."""
+    found = view.stored_groups.get(name)
+    spec = found.record if found else view.find(view.stored_groups, name)
+    if spec is None and (copy := named_copy(view, name)) is not None:
+        problems.append(error("name_of_a_copy", where=where, name=name, stored=copy[0].name))
+    elif spec is None and (group := view.copied.get(name.partition(AT)[0].casefold())) is not None:
+        copies = (f"{group.name}{AT}{known.record.name}" for known in view.nodes.values())
+        problems.append(unknown_name("group", name, copies, where))
+    elif spec is None:
+        problems.append(unknown_name("group", name, [k.record.name for k in view.stored_groups.values()], where))
     return spec
+
+
+def named_copy(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | None:
+    """Return the group and the node for a name such as `proxy@node2`, also if this copy does not run."""
+    own, at, node_part = name.partition(AT)
+    group = find_group(view, own, []) if at else None
+    node = find_node(view, node_part, []) if group is not None and group.has_copies else None
+    return (group, node) if group is not None and node is not None else None
+
+
+def find_group_or_copy(view: ClusterView, name: str, problems: list[Problem]) -> GroupSpec | None:
+    """Return the group or the copy with this name or id."""
+    if (copy := named_copy(view, name)) is None:
+        return find_group(view, name, problems)
+    group, node = copy
+    if (known := view.groups.get(copy_id(group.id, node.node))) is None:
+        problems.append(error("copy_does_not_run", where="group", group=group.name, node=node.name))
+    return known.record if known is not None else None
+
+
+def find_resource_or_copy(view: ClusterView, name: str, problems: list[Problem]) -> ResourceSpec | None:
+    """Return the resource with this name or id, also that of a copy, such as `proxy@node2/haproxy`."""
+    if known := view.resources.get(name):
+        return known.record
+    group_name, _, own = name.rpartition("/")
+    if (copy := named_copy(view, group_name)) is None:
+        return find_resource(view, name, problems)
+    stored = find_resource(view, f"{copy[0].id}/{own}", problems)
+    group = find_group_or_copy(view, group_name, problems)
+    return view.member(group.id, own) if stored is not None and group is not None else None
 
 
 def find_resource(
     view: ClusterView, name: str, problems: list[Problem], where: str = "resource"
 ) -> ResourceSpec | None:
     """Return the resource with this id or `GROUP/NAME`, or the only resource with this name."""
-    if known := view.resources.get(name):
+    if known := view.stored_resources.get(name):
         return known.record
     group_name, has_group, own = name.rpartition("/")
-    specs = [known.record for known in view.resources.values()]
+    if (copy := named_copy(view, group_name)) is not None:
+        problems.append(error("name_of_a_copy", where=where, name=name, stored=f"{copy[0].name}/{own}"))
+        return None
+    specs = [known.record for known in view.stored_resources.values()]
     found = [spec for spec in specs if spec.name.casefold() == own.casefold()]
     if has_group:
         group = find_group(view, group_name, [])
@@ -184,13 +223,13 @@ def guard_group(view: ClusterView, group: str) -> Guard:
     could create a cycle of dependencies, or delete a group that still has resources.
     """
     known = view.groups.get(group)
-    return guard(keys.SPEC_GROUP + group, known)
+    return guard(keys.SPEC_GROUP + stored_id(group), known)
 
 
 def guard_intent(view: ClusterView, group: str) -> Guard:
     """Return the guard which requires that the group's intent has not changed."""
     known = view.intents.get(group)
-    return guard(keys.INTENT_GROUP + group, known)
+    return guard(keys.INTENT_GROUP + stored_id(group), known)
 
 
 def duplicate_nodes(view: ClusterView) -> list[Problem]:

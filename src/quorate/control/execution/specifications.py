@@ -62,8 +62,8 @@ def known_record(view: ClusterView, key: str) -> Known[Any] | None:
         return singles[key]
     tables: dict[str, Mapping[Any, Known[Any]]] = {
         keys.SPEC_NODE: view.nodes,
-        keys.SPEC_GROUP: view.groups,
-        keys.SPEC_RESOURCE: view.resources,
+        keys.SPEC_GROUP: view.stored_groups,
+        keys.SPEC_RESOURCE: view.stored_resources,
         keys.SPEC_SET: view.sets,
         keys.SPEC_NETWORK: view.networks,
         keys.SPEC_FENCE: view.fence_devices,

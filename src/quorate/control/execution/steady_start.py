@@ -90,6 +90,8 @@ async def try_new_checks(context: Context, changed: str, limit_s: float, *, unti
 
 
 def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec]:
+    if copies := view.copies.get(group_or_resource):
+        return [spec for copy in copies.values() for spec in view.resources_of.get(copy, {}).values()]
     resource = view.resources.get(group_or_resource)
     return [resource.record] if resource is not None else view.resources_of.get(group_or_resource, {}).values()
 

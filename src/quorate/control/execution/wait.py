@@ -20,15 +20,28 @@ from quorate.control.execution.group_state import (
 )
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import groups_that_need, health_of, is_copy, working_nodes
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.copies import obstacle_to_end
+from quorate.core.failover.decide import decide
 from quorate.core.failover.first_data import first_data_fail, waits_for_first_data
 from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.placement.choose import place
+from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.light_witness_view import record_settled
 from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS
-from quorate.model.resources.workload import CORE_ADDRESS, CORE_GROUP, STOPPED_STATES, should_be_online, wants_online
+from quorate.model.resources.copies import copy_node, stored_id
+from quorate.model.resources.workload import (
+    CORE_ADDRESS,
+    CORE_GROUP,
+    STOPPED_STATES,
+    Reason,
+    should_be_online,
+    wants_online,
+)
 
 Outcome = Literal["done", "failed", "pending"]
 Condition = Callable[[ClusterView], Outcome]
@@ -83,8 +96,11 @@ def group_online(group: str, target: int = 0, move: str = "") -> Condition:
     moved = group_moved(group, move, target.__eq__)
 
     def check(view: ClusterView) -> Outcome:
-        if not view.resources_of.get(group) or not wants_online(view.intent(group)):
+        stored = stored_id(group)
+        if not view.resources_of.get(stored) or not wants_online(view.intent(stored)):
             return "failed"  # the group is deleted, has no resources that could be online, or should be offline
+        if view.groups[stored].record.has_copies:
+            return _copies_online(view, group)
         if target:
             return moved(view)
         if is_in_desired_state(view, group):
@@ -92,6 +108,20 @@ def group_online(group: str, target: int = 0, move: str = "") -> Condition:
         return "failed" if _has_failed_for_good(view, group) else "pending"
 
     return check
+
+
+def _copies_online(view: ClusterView, group: str) -> Outcome:
+    """Return *done* if all copies that can run work, or the one that `group` names. *failed* if one has failed."""
+    spec = view.groups[stored_id(group)].record
+    decided = decide(PlacementState(view), spec, DecisionTime(0.0))
+    copies = [group] if is_copy(group) else view.running_as(group)
+    if decided.decisions or spec.id in view.assignments or not is_acknowledged(view, spec.id):
+        return "pending"
+    found = {health_of(view, copy) for copy in copies}
+    if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
+        return "pending"
+    is_enough = not is_copy(group) and len(working_nodes(view, group)) >= spec.copies
+    return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
 def core_group_online(restart: str) -> Condition:
@@ -132,6 +162,10 @@ def group_offline(group: str) -> Condition:
     def check(view: ClusterView) -> Outcome:
         if group not in view.groups or is_group_offline(view, group):
             return "done"
+        if is_copy(group) and any(
+            _cannot_leave(view, one) for one in groups_of(view, copy_node(group)) if _needs(view, one, group)
+        ):
+            return "failed"
         return "failed" if is_acknowledged(view, group) and _is_stop_blocked(view, group) else "pending"
 
     return check
@@ -247,10 +281,24 @@ def node_drained(node: int) -> Condition:
         if not left:
             return "done"
         moving = any(view.assignments[group].record.is_moving for group in left)
-        stuck = all(place(view, view.groups[group].record, "move").best is None for group in left)
-        return "failed" if stuck and not moving else "pending"
+        return "failed" if not moving and all(_cannot_leave(view, group) for group in left) else "pending"
 
     return check
+
+
+def _cannot_leave(view: ClusterView, group: str) -> bool:
+    """Return True if no other node can take the group, or if it is a copy that must keep running."""
+    now = view.assignments[group].record
+    if is_copy(group):
+        return now.phase == "run" and obstacle_to_end(view, now, Reason(code="node_draining")) is not None
+    return (
+        not now.is_moving
+        and place(view, view.groups[group].record, "move", without=frozenset({now.owner})).best is None
+    )
+
+
+def _needs(view: ClusterView, group: str, copy: str) -> bool:
+    return not is_copy(group) and view.groups[group].record.name in groups_that_need(view, copy)
 
 
 def groups_of(view: ClusterView, node: int) -> list[str]:
@@ -315,6 +363,8 @@ def node_restarted(node: int, former: str) -> Condition:
 
 def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     """Return True if a resource that should be online has failed for good, and the group stays on its node."""
+    if copies := view.copies.get(group):
+        return all(_has_failed_for_good(view, copy) for copy in copies.values())
     assignment = assignment_of(view, group)
     if assignment is None or assignment.is_moving or group not in view.groups:
         return False

@@ -11,9 +11,10 @@ from typing import Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of
-from quorate.control.execution.lookup import find_group, find_nodes, guard_group, guard_intent, require
+from quorate.control.execution.lookup import find_group, find_nodes, guard_group, guard_intent, named_copy, require
 from quorate.control.execution.names import name_keys, name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
+from quorate.control.groups.copies import needed_problems, start_copy, stop_copy
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
 from quorate.control.groups.requirements import (
@@ -24,18 +25,20 @@ from quorate.control.groups.requirements import (
 )
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import working_nodes
 from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.replica_answers import replica_answers
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose, objection
-from quorate.core.placement.filters import BY_RULE, demands, rule_against
+from quorate.core.placement.filters import BY_COPIES, BY_RULE, demands, rule_against
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, fields_of, read_common
-from quorate.model.problems import Problem, Refused, error, has_errors, quoted
+from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Guard, Put, guard
+from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AcceptedLoss
 from quorate.model.resources.workload import GroupSpec, Move, Reason, wants_online
@@ -43,10 +46,11 @@ from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
-REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | {"node_in_maintenance"}
+REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | BY_COPIES | {"node_in_maintenance"}
 """Reasons against an owner that `owner_problems` does not report.
 
-A node that is down or stopping loses the group anyway. Maintenance is reported by `maintenance_problems`.
+A node that is down or stopping loses the group anyway. Maintenance is reported by `maintenance_problems`. A group
+waits for a copy that it needs.
 """
 FAILBACK = {"prevent": 0, "immediate": 1}
 
@@ -95,14 +99,17 @@ def change_group(
     changed = replace(spec, **fields)
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    needed_proof = missing_proof(view, spec.id)
+    needed_proof = next(filter(None, (missing_proof(view, own) for own in view.running_as(spec.id))), None)
     if needed_proof is not None and changed.required_proof != spec.required_proof:
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
+    warnings = placement_warnings(view, changed)
+    if changed.has_copies != spec.has_copies and wants_online(view.intent(spec.id)):
+        warnings += (warning("copies_restart_group", where="properties.copies", group=spec.name),)
     change = Change(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
         writes=(put(keys.SPEC_GROUP + spec.id, changed),),
-        answer=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, changed)),
+        answer=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
     )
     detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
     return audited(change, change_context, "set", "group", detail)
@@ -126,9 +133,8 @@ def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
 
     So nobody can lower the required proof at the moment when the owner fails and the proof begins to matter.
     """
-    assignment = assignment_of(view, group)
-    member = view.authority.members.get(assignment.owner) if assignment is not None else None
-    return (guard(keys.member(member.record.node), member),) if member is not None else ()
+    members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.running_as(group))
+    return tuple(guard(keys.member(member.record.node), member) for member in members if member is not None)
 
 
 def delete_group(
@@ -159,7 +165,9 @@ def delete_group(
         deleted_keys.append(keys.ASSIGNMENT + spec.id)
         guards.append(guard(keys.ASSIGNMENT + spec.id, known))
     for (node, group), fact in view.facts.items():
-        if group == spec.id:
+        if group != spec.id == stored_id(group):
+            deleted_keys += [keys.GROUP_DATA + group, *(keys.STORED_VALUES + copy_id(own, node) for own in members)]
+        if stored_id(group) == spec.id:
             # No resource may have started meanwhile, so the last reports of the owners must not have changed.
             deleted_keys.append(keys.fact_group(node, group))
             guards.append(guard(keys.fact_group(node, group), fact))
@@ -190,7 +198,8 @@ def group_online(
     §10.2, 0x08). With `on_present_owner`, the group should come online on its present owner. If a rule forbids that,
     the group moves to the best other node. With `accept_loss`, the group goes on without its missing replicas.
     """
-    spec = require(find_group, view, name)
+    copy = named_copy(view, name)
+    spec = copy[0] if copy is not None else require(find_group, view, name)
     move = _move_to_other_node(view, spec, change_context) if on_present_owner else None
     problems = owner_problems(view, spec) if on_present_owner and move is None else []
     problems += maintenance_problems(view, spec, change_context.at_s)
@@ -200,13 +209,17 @@ def group_online(
     loss = _accepted_loss(view, spec, change_context, problems) if accept_loss else view.intent(spec.id).accepted_loss
     if has_errors(problems):
         raise Refused(problems)
+    if copy is not None:
+        return start_copy(view, *copy, change_context)
     intent = view.intent(spec.id)
-    if intent.persistent_state and not intent.own_states and state_of(view, spec.id) == "online":
+    is_whole = not intent.stopped_on and len(working_nodes(view, spec.id)) == len(view.copies.get(spec.id, ()))
+    if intent.persistent_state and not intent.own_states and state_of(view, spec.id) == "online" and is_whole:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     wanted = replace(
         intent,
         persistent_state=True,
         own_states={},
+        stopped_on=(),
         clear_failures=intent.clear_failures + 1,
         online_requested_at_s=change_context.at_s,
         ignore_start_order=ignore_start_order,
@@ -262,17 +275,23 @@ def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
 
 
 def group_offline(
-    view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
+    view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False, force: bool = False
 ) -> Change[ChangeResult]:
-    """Take a group offline, and cancel a move of the group that has not begun."""
+    """Take a group or one copy offline, and cancel a move of the group that has not begun.
+
+    With `force`, the copies of a group stop although other groups need them.
+    """
+    if (copy := named_copy(view, name)) is not None:
+        return stop_copy(view, *copy, change_context)
     spec = require(find_group, view, name)
     intent = view.intent(spec.id)
     if not wants_online(intent) and intent.move is None:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
+    problems += [] if force else needed_problems(view, spec)
     if problems:
         raise Refused(problems)
-    wanted = replace(intent, persistent_state=False, own_states={}, move=None, resource_maintenance={})
+    wanted = replace(intent, persistent_state=False, own_states={}, stopped_on=(), move=None, resource_maintenance={})
     return change_group_intent(view, spec, wanted, change_context, "offline")
 
 
@@ -289,12 +308,26 @@ def rename_group(view: ClusterView, name: str, request: NewName, change_context:
     if request.name == spec.name:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     guards, writes = name_keys("group", spec.id, spec.name, request.name)
-    readers = [view.groups[reader].record for reader in sorted(view.readers_of({spec.id}))]
+
+    def renamed(given: str) -> str:
+        return request.name if given.casefold() == spec.name.casefold() else given
+
+    others = (view.groups[own].record for own in sorted((view.readers_of({spec.id}) | view.needing.keys()) - {spec.id}))
+    readers = [
+        changed
+        for one in others
+        if (
+            changed := replace(
+                one, reads_from=renamed(one.reads_from), needs_copy_of=tuple(map(renamed, one.needs_copy_of))
+            )
+        )
+        != one
+    ]
     change = Change(
         (guard_group(view, spec.id), *guards, *(guard_group(view, reader.id) for reader in readers)),
         (
             put(keys.SPEC_GROUP + spec.id, replace(spec, name=request.name)),
-            *(put(keys.SPEC_GROUP + reader.id, replace(reader, reads_from=request.name)) for reader in readers),
+            *(put(keys.SPEC_GROUP + reader.id, reader) for reader in readers),
             *writes,
         ),
         ChangeResult(id=spec.id, name=request.name),

@@ -145,7 +145,7 @@ def set_group_dependency(
     """Set the groups and group sets that must be ready before a group starts."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
-    known = {k.record.name.casefold(): k.record.id for k in view.groups.values()}
+    known = {k.record.name.casefold(): k.record.id for k in view.stored_groups.values()}
     known |= {k.record.name.casefold(): k.record.id for k in view.sets.values()}
     expression = _expression(request.depends_on, known, problems)
     problems += _core_group_problems(view, providers(expression), "depends_on")
@@ -215,7 +215,7 @@ def group_cycle_problems(
     """Return a problem if a group or group set would wait for itself, directly or through others (PR-11)."""
     edges: dict[str, set[str]] = {}
     sets = {key: known.record for key, known in view.sets.items()}
-    for group, spec in ((key, known.record) for key, known in view.groups.items()):
+    for group, spec in ((key, known.record) for key, known in view.stored_groups.items()):
         edges.setdefault(group, set()).update(providers(changed.get(group, spec.depends_on)))
     for own in sets.keys() | members.keys():
         inside = members.get(own, sets[own].groups if own in sets else ())

@@ -136,13 +136,15 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
         if n in view.nodes
     ]
     found += [
-        ("group", view.groups[g].record.name, k.record.maintenance) for g, k in view.intents.items() if g in view.groups
+        ("group", view.groups[g].record.name, k.record.maintenance)
+        for g, k in view.intents.items()
+        if g in view.stored_groups
     ]
     found += [
         ("resource", view.resources[resource].record.name, one)
         for group in view.intents
         for resource, one in maintained(view, group, wall_s).items()
-        if resource in view.resources
+        if resource in view.stored_resources
     ]
     warnings = [
         warning(

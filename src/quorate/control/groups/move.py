@@ -39,7 +39,9 @@ def move_group(
     if spec is None or problems:
         raise Refused(problems)
     intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)
-    if assignment is None:
+    if spec.has_copies:
+        problems.append(error("copies_do_not_move", where="group", group=spec.name))
+    elif assignment is None:
         problems.append(error("group_without_owner", where="group", group=spec.name))
     elif intent.move is not None or assignment.is_moving:
         problems.append(error("operation_under_way", where="group", group=spec.name))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import zoneinfo
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.placement.choose import objection
 from quorate.core.placement.filters import BY_OTHERS
 from quorate.core.placement.state import PlacementState
@@ -54,7 +55,13 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     view = placement_state.view
     known = view.assignments.get(spec.id)
     has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced
-    if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
+    if (
+        not has_rules
+        or is_copy(spec.id)
+        or known is None
+        or known.record.phase != "run"
+        or not wants_online(view.intent(spec.id))
+    ):
         return []
     found = objection(placement_state, spec, known.record.owner)
     if found is None or found.code not in BY_OTHERS:

@@ -82,7 +82,7 @@ def instance_problems(view: ClusterView, group: str, manifest: Manifest, *, with
     """
     others = [
         known.record
-        for known in view.resources.values()
+        for known in view.stored_resources.values()
         if known.record.type == manifest.name and known.record.id != without
     ]
     in_group = [resource for resource in others if resource.group == group]

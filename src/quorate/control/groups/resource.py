@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, resource_fact
-from quorate.control.execution.lookup import find_resource, guard_group, guard_intent, require
+from quorate.control.execution.lookup import find_resource, find_resource_or_copy, guard_group, guard_intent, require
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
+from quorate.control.groups.copies import refuse_all_copies
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
@@ -20,6 +21,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.records import Guard, Write
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.dependency import providers
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, ResourceSpec, should_be_online, shown_state
 from quorate.model.shown_text import readable
@@ -84,7 +86,8 @@ def resource_offline(
 
 def resource_fail(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Treat a resource as if it had failed by itself. The cluster counts this as a failure (FailClusterResource)."""
-    spec = require(find_resource, view, name)
+    spec = require(find_resource_or_copy, view, name)
+    refuse_all_copies(view, spec)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
     problems = not_online_problems(view, spec, frozenset({"online", "starting"}))
     if assignment is None or problems:
@@ -147,9 +150,9 @@ def delete_resource(
         after = tuple(entry for entry in other.starts_after if entry != spec.id)
         freed = replace(other, depends_on=tuple(part for part in parts if part), starts_after=after)
         writes.append(put(keys.SPEC_RESOURCE + other.id, freed))
-    if spec.id in intent.own_states or spec.id in intent.fail or spec.id in intent.resource_maintenance:
+    if spec.id in intent.own_states or spec.id in map(stored_id, intent.fail) or spec.id in intent.resource_maintenance:
         own = {resource: state for resource, state in intent.own_states.items() if resource != spec.id}
-        fail = {resource: request for resource, request in intent.fail.items() if resource != spec.id}
+        fail = {resource: request for resource, request in intent.fail.items() if stored_id(resource) != spec.id}
         left = replace(intent, own_states=own, fail=fail, resource_maintenance=without_maintenance(intent, spec.id))
         writes.append(put(keys.INTENT_GROUP + spec.group, left))
     change = Change(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))

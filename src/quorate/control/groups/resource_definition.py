@@ -45,6 +45,7 @@ from quorate.model.common_properties import (
 )
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
+from quorate.model.resources.copies import copy_id
 from quorate.model.resources.dependency import Expression
 from quorate.model.resources.node_values import AT, general_values, property_of, values_on
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect
@@ -252,7 +253,7 @@ def change_resource(
     fields = fields_of(RESOURCE, values)
     if manifest is not None:
         fields["required_proof"], fields["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
-        fields["tries_values"] = manifest.tries_values
+        fields["tries_values"], fields["can_have_copies"] = manifest.tries_values, manifest.allows_copies(properties)
     changed = replace(
         spec, properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **fields
     )
@@ -290,7 +291,7 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
         return []
     return [
         error("database_port_in_use", where="properties.port", resource=view.full_name(other), port=place(spec)[0])
-        for other in (known.record for known in view.resources.values())
+        for other in (known.record for known in view.stored_resources.values())
         if other.type == spec.type and other.id != spec.id and place(other) == place(spec)
     ]
 
@@ -307,7 +308,7 @@ def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceS
         )
         for one in manifest.properties
         if one.holds_data and manifest.is_replicated and (folder := spec.properties.get(one.name, one.default))
-        for other in (known.record for known in view.resources.values())
+        for other in (known.record for known in view.stored_resources.values())
         if other.type == spec.type and other.id != spec.id and other.properties.get(one.name, one.default) == folder
     ]
 
@@ -352,7 +353,7 @@ def _shared_value_problems(
     for one in manifest.properties:
         if not one.exclusive or (value := spec.properties.get(one.name)) is None:
             continue
-        for other in (known.record for known in view.resources.values()):
+        for other in (known.record for known in view.stored_resources.values()):
             if other.type != spec.type or other.id == spec.id:
                 continue
             if normal(one, other.properties.get(one.name)) == normal(one, value):
@@ -451,6 +452,7 @@ def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSp
         spec,
         required_proof=manifest.required_proof,
         can_be_suspended=manifest.can_be_suspended,
+        can_have_copies=manifest.allows_copies(spec.properties),
         tries_values=manifest.tries_values,
         delete_requires_all_nodes=every,
         is_replicated=manifest.is_replicated,
@@ -485,6 +487,9 @@ def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -
 
 
 def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple[int, ...]) -> list[Problem]:
+    if copies := view.copies.get(spec.group):
+        named = (view.resources.get(copy_id(spec.id, node)) for node in sorted(copies))
+        return [one for known in named if known for one in _owner_removed_problems(view, known.record, owners)]
     assignment = assignment_of(view, spec.group)
     if assignment is None or not owners or assignment.owner in owners:
         return []

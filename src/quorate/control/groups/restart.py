@@ -9,8 +9,13 @@ from collections.abc import Callable, Mapping
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.group_state import assignment_of, resource_fact
-from quorate.control.execution.lookup import find_group, find_resource, require
+from quorate.control.execution.lookup import (
+    find_group_or_copy,
+    find_resource_or_copy,
+    require,
+)
 from quorate.control.execution.wait import Condition, Outcome
+from quorate.control.groups.copies import refuse_all_copies
 from quorate.control.groups.group import group_online, owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import locked_problems, online_problems
@@ -18,6 +23,7 @@ from quorate.control.groups.resource import resource_online, with_dependents
 from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.model.base import replace
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupSpec, ResourceSpec, should_be_online
@@ -27,7 +33,7 @@ def restart_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
     """Stop all resources of a group and start them again. A group of which nothing runs is only started."""
-    spec = require(find_group, view, name)
+    spec = require(find_group_or_copy, view, name)
     members = view.resources_of.get(spec.id, {})
     if not any(_runs(view, one) for one in members.values()):
         return group_online(view, name, change_context, ignore_locked=ignore_locked)
@@ -38,7 +44,9 @@ def restart_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
     """Stop a resource and start it again, with those that depend on it. If it does not run, it is only started."""
-    spec = require(find_resource, view, name)
+    spec = require(find_resource_or_copy, view, name)
+    if not _runs(view, spec) and is_copy(spec.id):
+        return group_online(view, spec.group, change_context, ignore_locked=ignore_locked)
     if not _runs(view, spec):
         return resource_online(view, name, change_context, ignore_locked=ignore_locked)
     return _restart(view, spec, {spec.id: spec}, change_context, ignore_locked=ignore_locked)
@@ -57,6 +65,7 @@ def _restart(
     ignore_locked: bool,
 ) -> Change[ChangeResult]:
     """Refuse the restart of what could not start again."""
+    refuse_all_copies(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
     running = [one for one in resources.values() if _runs(view, one)]

@@ -15,9 +15,11 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.records import Guard, Write, guard
+from quorate.model.resources.copies import copy_node, stored_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400
@@ -65,9 +67,12 @@ def change_group_intent(
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
+    if copy_node(group):  # a copy has nothing of its own but requests to fail or restart
+        stored = view.intent(stored_id(group))
+        intent = replace(stored, fail={**stored.fail, **intent.fail}, clear_failures=intent.clear_failures)
     change = Change(
         guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
-        writes=(put(keys.INTENT_GROUP + group, intent),),
+        writes=(put(keys.INTENT_GROUP + stored_id(group), intent),),
         answer=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
     return audited(change, change_context, verb, kind, detail)
@@ -116,7 +121,7 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
     for other in dict.fromkeys(one for one in others if one != spec.id):
         assignment, intent = view.assignments.get(other), view.intents.get(other)
         found.append(guard(keys.ASSIGNMENT + other, assignment))
-        found.append(guard(keys.INTENT_GROUP + other, intent))
+        found.append(guard(keys.INTENT_GROUP + stored_id(other), intent))
     return tuple(found)
 
 

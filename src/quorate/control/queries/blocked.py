@@ -112,5 +112,6 @@ def stop_problems(view: ClusterView) -> list[Problem]:
             detail=fact.detail,
         )
         for known in sorted(view.resources.values(), key=lambda known: known.record.name)
+        if not view.copies.get(known.record.group)
         if (fact := resource_fact(view, known.record)).state == "unable_to_stop" and known.record.group in view.groups
     ]

@@ -183,7 +183,7 @@ def _owner_of(context: Context, address: str) -> str:
     for node in view.nodes.values():
         if address in node.record.addresses.values():
             return with_kind(node.record.name)
-    for known in view.resources.values():
+    for known in view.stored_resources.values():
         if address in map(_normal, known.record.properties.values()):
             manifest = context.types.find(known.record.type)
             if manifest is not None and manifest.resource_class is ResourceClass.NETWORK:

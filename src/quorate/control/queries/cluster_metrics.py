@@ -16,6 +16,7 @@ from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import SILENT_S
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import working_nodes
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
@@ -23,6 +24,7 @@ from quorate.core.quorum.outlook import quorum_status
 from quorate.core.reasons import node_name
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.resources.copies import stored_id
 
 
 def describes_cluster(context: Context) -> bool:
@@ -98,7 +100,7 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
         "it does not work during a maintenance.",
         labels=("group",),
     )
-    for group, known in view.groups.items():
+    for group, known in view.stored_groups.items():
         cause = interruption_cause(view, group, wall_s)
         if cause not in NOT_COUNTED:
             assignment = assignment_of(view, group)
@@ -146,12 +148,17 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
     resources = GaugeMetricFamily(
         "quorate_cluster_resource_state", "1 for the state of the resource.", labels=("group", "resource", "state")
     )
+    copies = GaugeMetricFamily("quorate_cluster_group_copies", "The number of copies that work.", labels=("group",))
+    for spec in view.copied.values() if only is None else ():
+        copies.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():
-        name, assignment = known.record.name, assignment_of(view, group)
+        if known.record.has_copies and view.copies.get(group):
+            continue  # each copy has a line with the name of the group, and with its node as the owner
+        name, assignment = view.group_name(stored_id(group)), assignment_of(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
         if only is not None and not owner:
             continue
         groups.add_metric((name, owner, state_of(view, group)), 1)
-        for spec in view.resources_of.get(group, {}).values():
-            resources.add_metric((name, spec.name, state_of_resource(view, spec)), 1)
-    yield from (groups, resources)
+        for member in view.resources_of.get(group, {}).values():
+            resources.add_metric((known.record.name, member.name, state_of_resource(view, member)), 1)
+    yield from (groups, resources, copies)

@@ -9,11 +9,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorate.control.execution.group_state import assignment_of, state_of, state_of_resource
-from quorate.control.execution.lookup import find_group, find_node, find_resource, require
+from quorate.control.execution.group_state import assignment_of, most_active, state_of, state_of_resource
+from quorate.control.execution.lookup import (
+    find_group,
+    find_group_or_copy,
+    find_node,
+    find_resource_or_copy,
+    named_copy,
+    require,
+)
 from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.control.local_time import decision_time_at
-from quorate.control.queries.objects import node_state, view_reasons, view_replicas
+from quorate.control.queries.objects import node_state, view_copies, view_reasons, view_replicas
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import Explanation, explain_group
@@ -42,7 +49,8 @@ def now(context: ReadContext) -> DecisionTime:
 
 def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     """Explain why a group is on its node, and why it does not run. Raises Refused if there is no such group."""
-    spec = require(find_group, context.view, name)
+    copy = named_copy(context.view, name)  # if it does not run, its group says why
+    spec = find_group_or_copy(context.view, name, []) or (copy[0] if copy else require(find_group, context.view, name))
     found = explain_group(context.view, spec.id, now(context))
     state = state_of(context.view, spec.id)
     headline, earlier = _group_headline(context.view, spec.id, found, state)
@@ -72,6 +80,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
             for one in found.nodes
         ),
         replication=view_replicas(context.view, spec.id),
+        copies=view_copies(context.view, spec.id),
     )
 
 
@@ -81,6 +90,8 @@ def _group_headline(
     """Return the headline about a group, and how the group came to its node if that matters and is not part of it."""
     name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)
     arrival = f", {found.arrival}" if found.arrival else ""
+    if found.running and view.groups[group].record.has_copies:
+        return f"{name} runs on {found.arrival}.", ()
     if found.running:
         verb = "is" if len(found.equally_good) == 1 else "are"
         equal = f" {_some(found.equally_good, 'other node')} {verb} equally good." if found.equally_good else ""
@@ -139,7 +150,7 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
 
 def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanation:
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
-    spec = require(find_resource, context.view, name)
+    spec = most_active(context.view, require(find_resource_or_copy, context.view, name))
     found = explain_resource(context.view, spec, now(context))
     state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"

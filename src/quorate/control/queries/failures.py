@@ -14,6 +14,7 @@ from quorate.control.execution.group_state import assignment_of, shown_fact
 from quorate.control.groups.resource_maintenance import maintenance_words
 from quorate.control.local_time import decision_time_at, time_words
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.copies import describe_copies
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_warnings, check_words
 from quorate.core.failover.first_data import CREATING
@@ -21,6 +22,7 @@ from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.reasons import node_name
+from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, ResourceFact, ResourceSpec, should_be_online
 from quorate.model.shown_text import readable, times
@@ -98,6 +100,8 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
         resource = known.record
+        if view.copies.get(resource.group):
+            continue  # its copies are among the resources
         fact = shown_fact(view, resource)
         found += check_warnings(view, resource, fact) + _restart_warnings(view, resource, fact, wall_s)
         found += _waiting_warnings(view, resource, fact)
@@ -156,6 +160,11 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     if group.desired_state != "online" or not group.resources:
         return []
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
+    if group.copies is not None and group.state == "online":
+        return _missing_copies(view, group, wall_s) if group.copies.working < group.copies.wanted else []
+    if group.copies is not None:
+        why = f": {_explained_cause(view, replace(group, state='offline'), wall_s)}" if explains else ""
+        return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
     if group.state == "suspended":
         return [error("group_suspended", where=where, group=group.name, node=group.owner)]
     if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.lapsed_nodes:
@@ -180,6 +189,18 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     retry_at_s = min((one.retry_at_s for one in failed if one.retry_at_s), default=0.0)
     retry = f"the cluster tries again{time_words(view, wall_s, retry_at_s)}; " if retry_at_s else ""
     return [error("group_failed", where=where, group=group.name, on=on, why=why, retry=retry)]
+
+
+def _missing_copies(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
+    """Return one warning for all copies of a group that should work and do not."""
+    found = describe_copies(view, view.groups[group.id].record, wall_s)
+    if not (missing := [one for one in found.nodes if one.is_missing]):
+        return []
+    why = "; ".join(one.why for one in missing[:3]) + (f"; and {len(missing) - 3} more" if missing[3:] else "")
+    name = view.group_name(missing[0].copy) if len(missing) == 1 and missing[0].copy else group.name
+    return [
+        warning("copy_missing", where=f"group.{group.name}", group=group.name, place=found.place, why=why, name=name)
+    ]
 
 
 def _reported_cause(view: ClusterView, group: str) -> str:

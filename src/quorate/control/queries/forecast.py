@@ -23,6 +23,7 @@ from quorate.model.base import replace
 from quorate.model.fault_domains import KINDS
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import Reason
 from quorate.runtime.threads import in_thread, stop_if_abandoned
 from quorate.schema.objects import AsOf, ReasonView
@@ -176,11 +177,12 @@ def _preview_with_names(
     """
 
     def group(given: str) -> str:
-        known = changed_view.groups.get(given) or present.groups.get(given)
-        return known.record.name if known is not None else given
+        return next(
+            (view.group_name(given) for view in (changed_view, present) if stored_id(given) in view.groups), given
+        )
 
     def resource(given: str) -> str:
-        known = changed_view.resources.get(given) or present.resources.get(given)
+        known = changed_view.resources.get(stored_id(given)) or present.resources.get(stored_id(given))
         return known.record.name if known is not None else given
 
     def node(given: int) -> str:

@@ -11,7 +11,13 @@ from typing import assert_never
 
 from quorate.control.execution.group_state import assignment_of, shown_fact, state_of, state_of_resource
 from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
-from quorate.control.execution.lookup import find_group, find_node, find_resource, require
+from quorate.control.execution.lookup import (
+    find_group_or_copy,
+    find_node,
+    find_resource,
+    find_resource_or_copy,
+    require,
+)
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, utc_text
 from quorate.control.groups.group_sets import provider_name
@@ -24,6 +30,7 @@ from quorate.control.queries.failures import (
 from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.copies import describe_copies
 from quorate.core.explain.health_check import check_words
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.limit import counted_failovers
@@ -40,6 +47,8 @@ from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import with_unit
 from quorate.model.resources.workload import Reason, ResourceSpec, should_be_online, shown_state
 from quorate.schema.objects import (
+    CopiesView,
+    CopyView,
     GroupList,
     GroupView,
     NodeList,
@@ -240,6 +249,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         flags=tuple(dict.fromkeys(flag for resource in resources for flag in resource.flags)),
         resources=resources,
         replication=view_replicas(view, group),
+        copies=view_copies(view, group),
         properties={
             **values,
             "required_proof": required_level(view, group),
@@ -248,6 +258,20 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         depends_on=format_dependency(spec.depends_on, lambda entry: provider_name(view, entry)),
         settings=view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
     )
+
+
+def view_copies(view: ClusterView, group: str) -> CopiesView | None:
+    """Return the copies of a group; None if it runs only once."""
+    if not (spec := view.groups[group].record).has_copies:
+        return None
+    found = describe_copies(view, spec)
+    nodes = tuple(
+        CopyView(
+            node=node_name(view, one.node), state=state_of(view, one.copy) if one.copy else "offline", detail=one.why
+        )
+        for one in found.nodes
+    )
+    return CopiesView(place=found.place, working=len(found.working), wanted=found.wanted, nodes=nodes)
 
 
 def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
@@ -272,7 +296,7 @@ def list_nodes(context: ReadContext) -> NodeList:
 def list_groups(context: ReadContext, part: ListPart = WHOLE_LIST) -> GroupList:
     """Return all groups or a part of them, sorted by name."""
     view = context.view
-    chosen, total = choose_by_name({group: known.record.name for group, known in view.groups.items()}, part)
+    chosen, total = choose_by_name({group: known.record.name for group, known in view.stored_groups.items()}, part)
     return GroupList(as_of=as_of(context), groups=tuple(view_group(view, group) for group in chosen), total=total)
 
 
@@ -285,7 +309,7 @@ def list_resources(context: ReadContext, part: ListPart = WHOLE_LIST) -> Resourc
     elif problems and problems[0].code == "name_ambiguous":  # an unknown resource may have been deleted meanwhile
         raise Refused(problems)
     chosen, total = choose_by_name(
-        {resource: view.resource_name(known.record) for resource, known in view.resources.items()}, part
+        {resource: view.resource_name(known.record) for resource, known in view.stored_resources.items()}, part
     )
     found = tuple(view_resource(view, view.resources[resource].record) for resource in chosen)
     return ResourceList(as_of=as_of(context), resources=found, total=total)
@@ -299,13 +323,13 @@ def show_node(context: ReadContext, name: str, *, with_defaults: bool = False) -
 
 def show_group(context: ReadContext, name: str, *, with_defaults: bool = False) -> GroupView:
     """Return one group. Raises Refused if there is no such group."""
-    spec = require(find_group, context.view, name)
+    spec = require(find_group_or_copy, context.view, name)
     return view_group(context.view, spec.id, with_defaults=with_defaults)
 
 
 def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool = False) -> ResourceView:
     """Return one resource. Raises Refused if there is no such resource."""
-    spec = require(find_resource, context.view, name)
+    spec = require(find_resource_or_copy, context.view, name)
     manifest = context.types.find(spec.type)
     of_type = manifest.properties if manifest is not None else ()
     own = view_settings(

@@ -13,7 +13,7 @@ from quorate.schema.objects import GroupPlaces, PlacesList
 def list_places(context: ReadContext) -> PlacesList:
     """Return on which nodes each group could run now, sorted by the names of the groups."""
     view, state = context.view, PlacementState(context.view, context.wall_time_s())
-    ordered = sorted(view.groups.values(), key=lambda known: known.record.name.casefold())
+    ordered = sorted(view.stored_groups.values(), key=lambda known: known.record.name.casefold())
     groups = tuple(_places_of(view, state, known.record.id) for known in ordered)
     return PlacesList(as_of=as_of(context), groups=groups)
 

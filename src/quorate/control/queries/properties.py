@@ -129,7 +129,7 @@ def _nodes(context: Context) -> list[ObjectProperties]:
 
 def _groups(context: TypedReadContext) -> list[ObjectProperties]:
     view, made = context.view, []
-    for own, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name.casefold()):
+    for own, known in sorted(view.stored_groups.items(), key=lambda entry: entry[1].record.name.casefold()):
         spec: GroupSpec = known.record
         seen = queries.view_group(view, own)
         assigned = view.assignments.get(own)

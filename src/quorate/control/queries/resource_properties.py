@@ -16,7 +16,7 @@ from quorate.schema.properties import ObjectProperties
 def resource_properties(context: TypedReadContext) -> list[ObjectProperties]:
     """Return the properties of every resource, sorted by name."""
     view, made = context.view, []
-    for own, known in sorted(view.resources.items(), key=lambda entry: entry[1].record.name.casefold()):
+    for own, known in sorted(view.stored_resources.items(), key=lambda entry: entry[1].record.name.casefold()):
         spec: ResourceSpec = known.record
         seen = queries.view_resource(view, spec)
         manifest = context.types.find(spec.type)
@@ -67,7 +67,7 @@ def _declared(manifest: Manifest) -> dict[str, PropertyValue]:
 def type_properties(context: TypedReadContext) -> list[ObjectProperties]:
     """Return the properties of every resource type that is built in or that a resource uses."""
     found = {name: context.types.find(name) for name in context.types.names()}
-    for known in context.view.resources.values():
+    for known in context.view.stored_resources.values():
         found.setdefault(known.record.type, context.types.find(known.record.type))
     made = []
     for name, manifest in sorted(found.items()):

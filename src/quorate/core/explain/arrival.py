@@ -44,6 +44,8 @@ def arrival_of(view: ClusterView, now: Assignment, when: Callable[[float], str])
     plain = f"because {cause_sentence(now.cause)}" if now.cause else ""
     if now.cause == "created":
         plain = f"where it was created{when(now.at_s)}"
+    if now.cause == "copy_begun":
+        plain = f"where it was started as a copy{when(now.at_s)}"
     if not reasons:
         return Arrival(plain, "", ())
     first = reasons[0]

@@ -10,9 +10,11 @@ import shlex
 from collections.abc import Mapping
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
 from quorate.core.explain.commits import waiting_commits
+from quorate.core.explain.copies import describe_copies
 from quorate.core.explain.health_check import check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
@@ -49,6 +51,9 @@ from quorate.model.resources.workload import (
     wants_online,
 )
 from quorate.model.shown_text import counted, time_span, times
+
+COPIES_EXPLAINED = 3
+"""For so many copies that do not work, the explanation of their group says what would help."""
 
 
 class NodeRank(LocalValue):
@@ -104,6 +109,8 @@ class Explanation(LocalValue):
 def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime) -> Explanation:
     """Explain the state of the group with the id `group_id` at `decision_time`. The group must exist."""
     group = view.groups[group_id].record
+    if group.has_copies:
+        return _explain_copies(view, group, decision_time)
     known = view.assignments.get(group_id)
     assignment = known.record if known else None
     placement_state = PlacementState(view, decision_time.wall_s)
@@ -116,7 +123,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     owner = assignment.owner if assignment else 0
     maintenance_end = end_of_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
     arrival = arrival_of(view, assignment, decision_time.when) if assignment else Arrival("", "", ())
-    nodes = _nodes(placement_state, group, assignment)
+    nodes = () if is_copy(group.id) else _nodes(placement_state, group, assignment)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
     if assignment is not None and not obstacles and next_decisions.waits:
         help_words = _steps_to_leave(placement_state, group, assignment)
@@ -154,6 +161,40 @@ def _embedded_failures(view: ClusterView, group: str, owner: int) -> tuple[str, 
         f"resource {members[own].name}: {state.flags.embedded}"
         for own, state in states.items()
         if state.flags.embedded and own in members
+    )
+
+
+def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> Explanation:
+    """Explain a group with copies by what is the matter with the copies that should work."""
+    found, state = describe_copies(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
+    lacking = [one for one in found.nodes if one.is_missing or not found.working]
+    causes, steps = [one.why or f"the copy on {node_name(view, one.node)} is starting" for one in lacking], list[str]()
+    if not view.resources_of.get(group.id) or not wants_online(view.intent(group.id)):
+        causes, steps = _obstacles(state, group, None, {}, {})
+        lacking = []
+    for one in lacking[:COPIES_EXPLAINED]:
+        if one.copy:
+            steps += explain_group(view, one.copy, decision_time).what_would_help
+        else:
+            steps += steps_to_accept_group(state, group, [Reason(code="copy_absent", node=one.node)])
+    if view.intent(group.id).stopped_on:
+        steps.append(f"start the copies that are stopped: quorate group start {shlex.quote(group.name)}")
+    next_decisions = next_decisions_of(state, group, decision_time)
+    return Explanation(
+        group=group.name,
+        owner=0,
+        owner_name="",
+        running=bool(found.working),
+        arrival=found.place,
+        equally_good=(),
+        why_here=(),
+        why_not_running=_without_repetition(*causes),
+        findings=_without_repetition(*causes),
+        due_now=next_decisions.decision_sentences,
+        waits_for=next_decisions.waits,
+        what_would_help=_without_repetition(*steps),
+        resource_steps={},
+        nodes=(),
     )
 
 
@@ -323,6 +364,9 @@ def _explain_hold(
     placement_state: PlacementState, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
 ) -> tuple[list[str], list[str]]:
     """Explain why a group is on hold, and what would end the hold."""
+    if is_copy(group.id):
+        ends = [in_words(placement_state.view, one) for one in assignment.reasons]
+        return [*sentences, *ends], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     if settings := [in_words(placement_state.view, one) for one in assignment.reasons if one.code in BY_SETTING]:
         return [*sentences, *settings], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     _explain_placement(placement_state, group, sentences, remedies)
@@ -428,7 +472,7 @@ def _explain_failover_limit(
 ) -> list[str]:
     """If the owner has given up the group, explain why the group stays there anyway."""
     view = placement_state.view
-    if reason_to_leave(fact, view.intent(group.id)) is None:
+    if reason_to_leave(fact, view.intent(group.id)) is None or is_copy(group.id):
         return []
     sentences: list[str] = []
     limit = failover_limit(view, group)

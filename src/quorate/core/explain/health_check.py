@@ -59,7 +59,7 @@ def check_warnings(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) ->
 
 def stale_check_warnings(view: ClusterView, before: ResourceSpec, after: ResourceSpec) -> list[Problem]:
     """Return a warning for each health check of the cluster that names a text which this change replaces."""
-    specs = (after if known.record.id == after.id else known.record for known in view.resources.values())
+    specs = (after if known.record.id == after.id else known.record for known in view.stored_resources.values())
     old = {value for value in before.properties.values() if isinstance(value, str) and re.search(r"[./:]", value)}
     return [
         warning("health_check_names_old_value", where="properties", resource=view.resource_name(spec), value=value)

@@ -15,6 +15,7 @@ from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import LocalValue, replace
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import GroupIntent
 
 
@@ -54,7 +55,10 @@ def decide_batch(
             decision = _with_operation(view, decision)
             made[other] = decision
             full = not take(decision, placement_state)
-            placement_state.decided(view.groups[other].record, decision.assignment)
+            if decision.removes:
+                placement_state.occupancy.put(other, None)
+            else:
+                placement_state.decided(view.groups[stored_id(other)].record, decision.assignment)
         if result.room_on_node:
             placement_state.reserve_room(view.groups[group].record, result.room_on_node)
     return Batch(tuple(made.values()), results, frozenset(postponed))

@@ -11,9 +11,11 @@ from __future__ import annotations
 
 from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import go_to_adopted_data
+from quorate.core.failover.copies import decide_copies, follow_copies
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
@@ -47,6 +49,10 @@ from quorate.model.resources.workload import Assignment, GroupFact, GroupSpec, R
 
 def decide(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
     """Return the next assignment of a group, or the reasons why the group must wait."""
+    if is_copy(group.id):
+        return NO_CHANGE  # the decision about the stored group covers all its copies
+    if group.has_copies or placement_state.view.copies.get(group.id):
+        return decide_copies(placement_state, group, decision_time)
     known = placement_state.view.assignments.get(group.id)
     if known is None:
         return _place_new_group(placement_state, group, decision_time)
@@ -89,6 +95,9 @@ def _decide_placed_group(
             return found
     if (why := reason_to_leave(fact, view.intent(group.id))) is not None:
         return _fail_over(placement_state, group, now, why, decision_time)
+    may_follow = group.needs_copy_of and _locked(view, group, fact) is None
+    if may_follow and (found := follow_copies(placement_state, group, now, decision_time)) is not None:
+        return found
     if fact is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), fact):
         return NO_CHANGE
     if now.returns_to or now.failed_starts:

@@ -27,6 +27,8 @@ class Decision(LocalValue):
     The transaction is guarded by the member records of these nodes.
     """
     new_primary: NewPrimary | None = None
+    removes: bool = False
+    """True if the assignment is deleted, because nothing of a copy runs any more."""
 
 
 class DecisionResult(LocalValue):

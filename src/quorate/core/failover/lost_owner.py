@@ -41,7 +41,7 @@ def after_loss(
             return waits
     lost = Reason(code="owner_lost", node=now.owner, detail=_proof(placement_state, now.owner))
     started = cold and view.formed is not None and not view.formed.record.machine_kept_running
-    refusal = _stays_offline(placement_state, group, cold=started) if wanted and not by_hand else None
+    refusal = stays_offline(placement_state, group, cold=started) if wanted and not by_hand else None
     runs = wanted and refusal is None
     best, against = choose(placement_state, group, "failover", owner=now.owner, runs=runs)
     back = objection(placement_state, group, now.owner, runs=runs) is None
@@ -107,7 +107,7 @@ def _awaited(
     return DecisionResult(waits=(Reason(code="waits_for_node", node=node),), next_check_s=next_check_s)
 
 
-def _stays_offline(placement_state: PlacementState, group: GroupSpec, *, cold: bool) -> Reason | None:
+def stays_offline(placement_state: PlacementState, group: GroupSpec, *, cold: bool) -> Reason | None:
     """Return why the cluster does not start the group although it should be online; None if the cluster starts it."""
     if group.is_core:
         return None

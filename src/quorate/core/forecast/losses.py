@@ -56,7 +56,9 @@ def loss_of(
     keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
     changed_copy = view.copy_with_writes(writes_of_loss(view, {node for node in lost_voters if node != QUORUM_VOTER}))
     waiting = tuple(
-        group for group in sorted(view.groups) if missing_proof(changed_copy, group) and not missing_proof(view, group)
+        group
+        for group in sorted(view.stored_groups)
+        if missing_proof(changed_copy, group) and not missing_proof(view, group)
     )
     leads = keeps and bool(changed_copy.authority.up())
     # The coordinator cannot declare the lost nodes down without a majority, so it still needs their acknowledgements.

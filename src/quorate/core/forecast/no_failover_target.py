@@ -66,7 +66,7 @@ def search_groups_without_target(view: ClusterView, wall_s: float, max_checks: i
     search = _TargetSearch(PlacementState(view, wall_s), max_checks)
     found: dict[int, list[str]] = {}
     left_out = 0
-    for group, known in sorted(view.groups.items(), key=lambda item: (-item[1].record.priority, item[0])):
+    for group, known in sorted(view.stored_groups.items(), key=lambda item: (-item[1].record.priority, item[0])):
         assignment = view.assignments.get(group)
         if assignment is None or assignment.record.phase != "run" or not wants_online(view.intent(group)):
             continue

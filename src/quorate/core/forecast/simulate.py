@@ -15,6 +15,7 @@ from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
@@ -136,6 +137,8 @@ def _is_incomplete(view: ClusterView, group: str) -> bool:
     """Return True if a resource of the group should be online but is not."""
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
+    if is_copy(group) or view.groups[group].record.has_copies:  # one working copy is enough
+        return bool(wanted) and not is_copy(group) and not working_nodes(view, group)
     fact = view.fact(known.record) if known is not None and view.owner_is_up(known.record) else None
     return bool(wanted) and (fact is None or not is_as_desired(wanted, intent, fact))
 
@@ -194,9 +197,11 @@ class _Run:
         )
         lacking = {one.group for one in unserved}
         waiting = tuple(
-            Unserved(group, view.assignments[group].record.owner, waits, before=False)
+            Unserved(
+                group, view.assignments[own[0]].record.owner if own == [group] else waits[0].node, waits, before=False
+            )
             for group, waits in sorted(self.waits.items())
-            if waits and group in view.assignments and group not in lacking
+            if waits and (own := view.running_as(group)) and group not in lacking
         )
         return Prediction(tuple(self.steps), unserved, settled, waiting)
 
@@ -254,9 +259,9 @@ class _Run:
 
     # ---------------------------------------------------------------- decisions
 
-    def _written(self, decision: Decision) -> Iterable[tuple[str, Value]]:
+    def _written(self, decision: Decision) -> Iterable[tuple[str, Value | None]]:
         made = decision.assignment
-        yield keys.ASSIGNMENT + made.group, made
+        yield keys.ASSIGNMENT + made.group, None if decision.removes else made
         intent = intent_after(self.view, decision)
         if intent is not None:
             yield keys.INTENT_GROUP + made.group, intent
@@ -269,6 +274,8 @@ class _Run:
         made = decision.assignment
         known = self.view.assignments.get(made.group)
         former = known.record if known is not None else None
+        if decision.removes or made.cause == "copy_ended":
+            return  # the step of the owner shows the stop
         if former is None:
             self._add_step(made, "hold" if made.phase == "hold" else "place", 0, made.owner)
         elif former.number == made.number:
@@ -322,8 +329,8 @@ class _Run:
         self.steps += [ForecastStep(group, one.what, now.owner, now.owner, resources=one.resources) for one in done]
         return fact
 
-    def _write(self, records: Iterable[tuple[str, Value]]) -> None:
+    def _write(self, records: Iterable[tuple[str, Value | None]]) -> None:
         revision = self.view.position.revision + 1
-        made = [Change(key, encode(value), revision) for key, value in records]
+        made = [Change(key, None if value is None else encode(value), revision) for key, value in records]
         if made:
             self.view.apply(Position(self.view.position.generation, revision), made)

@@ -6,6 +6,7 @@ The facts of all nodes show with which specifications a resource has been online
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
+from quorate.model.resources.copies import copy_id, copy_node, stored_id
 from quorate.model.resources.probation import digest_of, is_proven
 from quorate.model.resources.workload import ResourceSpec
 
@@ -16,9 +17,12 @@ def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     The result also has the health checks that have passed. It comes from the reports of all nodes in all incarnations.
     """
     found: dict[str, frozenset[str]] = {}
-    for _, report in view.reports_about(group):
-        for resource, fact in report.resources.items():
+    node = copy_node(group)
+    copies = view.running_as(stored_id(group)) if node else [group]  # what works in one copy is proven for all
+    for _, report in (one for copy in copies for one in view.reports_about(copy)):
+        for own, fact in report.resources.items():
             if fact.proven_digests:
+                resource = copy_id(stored_id(own), node) if node else own
                 found[resource] = found.get(resource, frozenset()).union(fact.proven_digests, fact.proven_checks)
     return found
 

@@ -17,9 +17,11 @@ from collections import Counter
 from functools import cached_property
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import copy_obstacle
 from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.model.base import LocalValue
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import (
     CORE_GROUP,
     FAILED_STATES,
@@ -64,8 +66,10 @@ class StartOrder:
             return None
         now, intent = known.record, self.view.intent(group.id)
         units = units_of(self.view.resources_of.get(group.id, {}).values())
-        if units and (uncontrolled := uncontrolled_unit(self.view, now.owner, units)) is not None:
+        if units and (uncontrolled := uncontrolled_unit(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
+        if not intent.ignore_start_order and (lacking := copy_obstacle(self.view, group, now.owner)) is not None:
+            return StartWait(lacking)
         if intent.ignore_start_order or group.is_core:
             return None
         by_hand = intent.clear_failures != now.clear_failures
@@ -94,7 +98,7 @@ class StartOrder:
         until_s = began_s + self._cluster.group_dependency_timeout_s
         if self.wall_s >= until_s:
             return None
-        own = self._set_of.get(group.id)
+        own = self._set_of.get(stored_id(group.id))
         if own is None or not own.is_global:
             late = next((one for one in self._global_sets if not self.set_ready(one)), None)
             if late is not None:
@@ -128,8 +132,12 @@ class StartOrder:
     def _online_since_s(self, group: str) -> float | None:
         """Return when the last resource of the group came online, by the owner's wall clock.
 
-        Return None if the group is not online.
+        Return None if the group is not online. A group with copies is online with its first copy.
         """
+        if copies := self.view.copies.get(group):
+            return min(
+                (at_s for own in copies.values() if (at_s := self._online_since_s(own)) is not None), default=None
+            )
         known = self.view.assignments.get(group)
         fact = self.view.fact(known.record) if known is not None else None
         if fact is None:
@@ -164,6 +172,8 @@ class StartOrder:
 
     def _begun_s(self, group: str, never_s: float, *, online: bool) -> float:
         """Return when the group was given to its owner. If `online` is True: when the group came online there."""
+        if copies := self.view.copies.get(group):
+            return min(self._begun_s(copy, never_s, online=online) for copy in copies.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
         if known is None or known.record.phase != "run" or not wants_online(intent):
             return never_s
@@ -204,7 +214,7 @@ class StartOrder:
         assigned_s = self._as_past(now.at_s)
         if self.wall_s >= assigned_s + self._cluster.priority_stagger_s or self.online(group.id):
             return False
-        if not self.view.owner_is_up(now):
+        if not self.view.owner_is_up(now) or copy_obstacle(self.view, group, now.owner) is not None:
             return False
         fact = self.view.fact(now)
         if fact is not None and any(f.state in FAILED_STATES for f in fact.resources.values()):

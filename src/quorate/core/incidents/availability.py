@@ -81,16 +81,16 @@ def changed_records(
     month_of: MonthOf,
 ) -> dict[str, GroupAvailability | None]:
     """Return the records that must be written, by the id of the group. None means that the record must be deleted."""
-    made: dict[str, GroupAvailability | None] = {group: None for group in known if group not in view.groups}
-    made |= {group: GroupAvailability(first_s=wall_s) for group in view.groups if group not in known}
+    made: dict[str, GroupAvailability | None] = {group: None for group in known if group not in view.stored_groups}
+    made |= {group: GroupAvailability(first_s=wall_s) for group in view.stored_groups if group not in known}
 
     def present(group: str) -> GroupAvailability:
         return made.get(group) or known[group]
 
     for one in recorder.ended:
-        if one.group in view.groups and _is_new(one, present(one.group)):
+        if one.group in view.stored_groups and _is_new(one, present(one.group)):
             made[one.group] = with_interruption(present(one.group), one.interruption, one.until_s, month_of)
-    for group in view.groups:
+    for group in view.stored_groups:
         record, now = present(group), recorder.open.get(group)
         if now is None and record.open is not None:  # it ended while no node followed the changes
             until_s = online_since_s(view, group) or wall_s
@@ -125,5 +125,5 @@ def note_lost_majority(
     recorder.gap, recorder.gap_counts_until_s = gap, wall_s + SETTLING_S
     for group, record in known.items():
         was_counted = record.open is None or record.open.cause not in NOT_COUNTED
-        if group in view.groups and was_counted:
+        if group in view.stored_groups and was_counted:
             recorder.begin_earlier(view, group, gap)

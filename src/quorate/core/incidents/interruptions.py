@@ -16,7 +16,8 @@ from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue
 from quorate.model.lapses import Resumption
-from quorate.model.resources.workload import FAILED_STATES, GroupFact, ResourceSpec, should_be_online
+from quorate.model.resources.copies import stored_id
+from quorate.model.resources.workload import FAILED_STATES, GroupFact, ResourceSpec, should_be_online, wants_online
 
 MOVES: Final = frozenset({"moved", "drained", "failback"})
 """Causes of assignments with which the cluster moves a group that works."""
@@ -73,7 +74,7 @@ class InterruptionRecorder:
                     self._stopped_s.pop(node, None)
                 elif node not in self._stopped_s or self._stopped_s[node][0] != written_s:
                     self._stopped_s[node] = written_s, wall_s - stopped_for_s(view, known.record, self._node, wall_s)
-        for group in view.groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
+        for group in view.stored_groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
             self._check(view, group, wall_s)
         for node, resumption in self._resumptions.take(view):
             if not resumption.is_new_incarnation:
@@ -165,7 +166,14 @@ class InterruptionRecorder:
 
 
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
-    """Return why a group does not work now; None if all its critical resources are online and have started."""
+    """Return why a group does not work now; None if all its critical resources are online and have started.
+
+    A group with copies works as long as one copy does.
+    """
+    if copies := view.copies.get(group):
+        causes = [interruption_cause(view, copy, wall_s) for copy in copies.values()]
+        is_wanted = wants_online(view.intent(group))
+        return None if None in causes else "other" if is_wanted and causes[0] == "on_request" else causes[0]
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
     if not wanted:
@@ -231,7 +239,7 @@ def _has_failed(fact: GroupFact, spec: ResourceSpec) -> bool:
 def _groups(view: ClusterView, changed: list[str]) -> set[str]:
     """Return the groups that the changed keys concern."""
     if keys.INTENT_CLUSTER in changed:
-        return {*view.groups}
+        return {*view.stored_groups}
     found: set[str] = set()
     nodes: set[int] = set()
     for key in changed:
@@ -246,4 +254,4 @@ def _groups(view: ClusterView, changed: list[str]) -> set[str]:
             found |= {known.record.group} if known is not None else set()
     if nodes:
         found |= {group for group, owned in view.assignments.items() if owned.record.owner in nodes}
-    return found
+    return set(map(stored_id, found))

@@ -15,6 +15,7 @@ from collections.abc import Iterable
 
 from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s, stopped_for_s
@@ -27,6 +28,7 @@ from quorate.model.base import MutableState, replace
 from quorate.model.incident import Incident
 from quorate.model.lapses import Resumption
 from quorate.model.membership import MemberRecord
+from quorate.model.resources.copies import AT
 from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupFact, ResourceFact, wants_online
 from quorate.model.shown_text import counted
 
@@ -205,7 +207,7 @@ class IncidentRecorder:
         for group, now in self._owned.items():
             if now.owner != member.node or now.incarnation != member.incarnation or group not in view.groups:
                 continue
-            if not wants_online(view.intent(group)) or now.phase == "hold":
+            if not wants_online(view.intent(group)) or now.phase == "hold" or is_copy(group):
                 continue
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
@@ -327,20 +329,22 @@ class IncidentRecorder:
         return next(own for own in ids if own not in self._open and own not in self.ended)
 
     def _add_preempted_group(self, view: ClusterView, group: str, now_s: float) -> None:
-        """Add a group to an incident if the group had to make room for another group of the incident."""
+        """Add a group to an incident if it had to make room for a group of the incident, or needs its failed copy."""
         assigned, before = view.assignments.get(group), self._owned.get(group)
-        if assigned is None or assigned.record.cause != "preempted" or group not in view.groups:
+        if assigned is None or assigned.record.cause not in {"preempted", "followed"} or group not in view.groups:
             return
         now = assigned.record
         if before is None or before.number == now.number:
             return
         preempting_groups = {reason.subject for reason in now.reasons if reason.code == "preempted"}
+        failed = (reason for reason in now.reasons if reason.code == "copy_failed")
+        preempting_groups |= {f"{reason.subject}{AT}{node_name(view, reason.node)}" for reason in failed}
         name = view.groups[group].record.name
         for known in self._open.values():
             if group not in known.unsettled_groups and any(
                 affected_group.name in preempting_groups for affected_group in known.affected_groups.values()
             ):
-                known.add_group(AffectedGroup(group, name, now.owner, now.owner, now_s, before.number))
+                known.add_group(AffectedGroup(group, name, before.owner, now.owner, now_s, before.number))
 
     # ---------------------------------------------------------------- progress
 

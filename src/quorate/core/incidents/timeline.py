@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.reasons import in_past, in_words
 from quorate.model.base import MutableState
 from quorate.model.incident import IncidentGroup, IncidentOutcome, PhaseDurations
@@ -56,8 +57,9 @@ class AffectedGroup(MutableState):
         """
         known = view.assignments.get(self.group)
         if known is None or self.group not in view.groups:
-            self.end("offline", now_s, "the group was deleted")
-            return ["deleted"]
+            has_ended = is_copy(self.group)
+            self.end("offline", now_s, "the copy has ended" if has_ended else "the group was deleted")
+            return [] if has_ended else ["deleted"]
         event_codes: list[str] = []
         now, fact = known.record, view.fact(known.record)
         if now.number != self.number:

@@ -56,11 +56,11 @@ def removal_of_traces(
 
 
 def _traces(view: ClusterView, node: int, facts: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
-    for group, group_known in view.groups.items():
+    for group, group_known in view.stored_groups.items():
         if node in group_known.record.preferred_owners:
             key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
             yield Put(key, encode(replace(group_known.record, preferred_owners=left))), (guard(key, group_known),)
-    for resource, known in view.resources.items():
+    for resource, known in view.stored_resources.items():
         spec, key = known.record, keys.SPEC_RESOURCE + resource
         # An empty list would allow every node, so the last owner stays.
         owners = tuple(n for n in spec.possible_owners if n != node) or spec.possible_owners

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.membership.deletion_of_node import deletion_of_node, evicted_node, removal_of_traces
 from quorate.core.placement.choose import place
@@ -73,14 +74,14 @@ def stuck_groups(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the node's groups that no other node can take now."""
     owned = [group for group, known in view.assignments.items() if known.record.owner == node and group in view.groups]
     without = frozenset({node})
-    return tuple(g for g in owned if place(view, view.groups[g].record, "move", without=without).best is None)
+    moving = (group for group in owned if not is_copy(group))  # a copy just ends
+    return tuple(g for g in moving if place(view, view.groups[g].record, "move", without=without).best is None)
 
 
 def bound_resources(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the names of the resources that can run only on `node`."""
-    return tuple(
-        sorted(view.resource_name(k.record) for k in view.resources.values() if set(k.record.possible_owners) == {node})
-    )  # fmt: skip
+    specs = (known.record for known in view.stored_resources.values())
+    return tuple(sorted(view.resource_name(spec) for spec in specs if set(spec.possible_owners) == {node}))
 
 
 def may_leave(view: ClusterView, node: int) -> bool:

@@ -6,6 +6,7 @@ The rules are checked in this order:
 - whether the node is a possible owner of all resources of the group, and has their systemd units and replicas
 - whether the node has the labels that the group needs
 - whether the node has a replica from which the clients of the group can read
+- whether the copies that the group needs work on the node
 - the groups from which the group must keep away, and the groups with which it must share a node
 - capacity
 
@@ -17,6 +18,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.checks import missing_label
+from quorate.core.copies import copy_obstacle, serving_nodes
 from quorate.core.missing_types import awaited_type, missing_type, types_to_check
 from quorate.core.occupancy import APART, STRICT, TOGETHER
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
@@ -24,9 +26,12 @@ from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
 from quorate.core.unit_control import missing_unit, units_of
 from quorate.model.base import LocalValue
+from quorate.model.resources.copies import copy_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
 
-BY_OTHERS: Final = frozenset({"lacks_capacity", "anti_affinity", "companions_elsewhere"})
+BY_COPIES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
+"""Reasons against a node on which a copy that the group needs does not work."""
+BY_OTHERS: Final = BY_COPIES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
 """Reasons against a node that end when other groups move, although neither the group nor the node has changed."""
 BY_RULE: Final = BY_OTHERS | {
     "not_possible_owner",
@@ -167,6 +172,8 @@ class Demands(LocalValue):
     """True if clients of the group read from the replicas of another group."""
     wanted: frozenset[int]
     """Nodes with the groups with which this group must run together; empty if it need not run with others."""
+    serving: frozenset[int] | None
+    """The nodes with the copies that the group needs; None if it needs none."""
     room: bool
     """True if the node must have enough capacity for the group."""
 
@@ -184,7 +191,7 @@ class Demands(LocalValue):
             self.wanted,
             self.room,
         )
-        return self.allowed is None and not any(asked)
+        return self.allowed is None and self.serving is None and not any(asked)
 
 
 def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool) -> Demands:
@@ -196,8 +203,9 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
     """
     runs = wants_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
+    own = copy_node(group.id)
     return Demands(
-        allowed_nodes(members),
+        frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
         group.needs_labels,
         units_of(members.values()),
         types_to_check(placement_state.view, members.values()),
@@ -206,6 +214,7 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
         any(spec.is_replicated for spec in members.values()),
         runs and reads_replicas(placement_state.view, group),
         companions(placement_state, group) if runs and group.affinity_enforced else frozenset(),
+        serving_nodes(placement_state.view, group) if runs and group.needs_copy_of else None,
         runs and room and bool(group.demand),
     )
 
@@ -213,7 +222,7 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
 def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, asked: Demands) -> Reason | None:
     """Return the first rule by which a node that takes groups cannot own this group; None if it can own the group."""
     if asked.allowed is not None and node not in asked.allowed:
-        return not_an_owner(placement_state, group, node)
+        return not_an_owner(placement_state, group, node) or Reason(code="copy_stays", node=node)
     if asked.labels and (found := missing_label(placement_state.view, asked.labels, node)) is not None:
         return found
     if asked.units and (found := missing_unit(placement_state.view, node, asked.units)) is not None:
@@ -226,6 +235,8 @@ def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, a
         return found
     if asked.reads and (found := reader_obstacle(placement_state.view, group, node)) is not None:
         return found
+    if asked.serving is not None and node not in asked.serving:
+        return copy_obstacle(placement_state.view, group, node)
     if asked.apart and (found := apart_conflict(placement_state, group, node)) is not None:
         return found
     if asked.keeps_out and (found := strict_conflict(placement_state, group, node)) is not None:

@@ -146,14 +146,14 @@ class PlacementState:
         return Counter(entry.record.owner for entry in self.view.assignments.values())
 
     def decided(self, group: GroupSpec, made: Assignment) -> None:
-        """Count the group as it will be after the assignment `made` is carried out."""
+        """Count the group, or its copy, as it will be after the assignment `made` is carried out."""
         view = self.view
         if "owned" in self.__dict__:
-            former = view.assignments.get(group.id)
+            former = view.assignments.get(made.group)
             self.owned[made.owner] += 1
             if former is not None:
                 self.owned[former.record.owner] -= 1
-        self.occupancy.put(group.id, share_of(group, view.intent(group.id), made, None))
+        self.occupancy.put(made.group, share_of(group, view.intent(group.id), made, None))
         if made.is_moving:
             self._leaving[made.owner] += 1
             if made.cause == "failback":

@@ -71,6 +71,38 @@ REASONS: Final[Messages] = {
         "{node} has a group of the same affinity class ({subject:CLASS})",
         cause="Groups with a common name in `affinity_class_names` are kept together.",
     ),
+    "copies_changed": Message(
+        "the group changes between running once and running as copies",
+        cause="`copies` was changed from 1 or to 1. Everything that still runs in the former way stops first.",
+    ),
+    "copy_absent": Message(
+        "{node} has no running copy of {subject:GROUP}",
+        cause="The group names GROUP in `needs_copy_of`, so it runs only beside a working copy.",
+    ),
+    "copy_failed": Message(
+        "the copy of {subject:GROUP} on {node} has failed",
+        cause="A resource of the copy has no restart left. Groups that need the copy move to a node where it works.",
+    ),
+    "copy_needed": Message(
+        "the copy on {node} keeps running until {subject:GROUPS} can leave",
+        cause="A copy stops last, after the groups that name it in `needs_copy_of` have left its node.",
+    ),
+    "copy_starts": Message(
+        "the copy of {subject:GROUP} on {node} is still starting",
+        cause="The group names GROUP in `needs_copy_of`. It starts there when that copy is online.",
+    ),
+    "copy_stays": Message(
+        "a copy does not move to {node}",
+        cause="Each copy of a group belongs to one node. Another node gets a copy of its own.",
+    ),
+    "copy_stopped": Message(
+        "{subject:GROUP} is stopped on {node}",
+        cause="Somebody has stopped the whole group GROUP, or its copy on this node.",
+    ),
+    "copy_surplus": Message(
+        "only {detail:NUMBER} copies should run",
+        cause="`copies` was lowered. Copies that do not work stop first, then those that no other group needs.",
+    ),
     "destination_lost": Message(
         "the target of the move cannot take the group any more, so the group goes to {node}",
         cause="The target changed while the group was stopping on its former owner. For example, the target "
@@ -158,6 +190,10 @@ REASONS: Final[Messages] = {
     "lacks_capacity": Message(
         "{node} has too little {subject:QUANTITY}: {detail}",
         cause="The `demand` of the group is larger than the free part of the node's `capacity`.",
+    ),
+    "last_copy": Message(
+        "the copy on {node} is the only one that works",
+        cause="A drain or a check never stops the last working copy of a group. It stops when another copy works.",
     ),
     "locked_from_moving": Message(
         "locked_from_moving is set: the cluster does not move the group",
@@ -498,6 +534,8 @@ CAUSES: Final[Messages] = {
         "a check failed on its previous owner",
         cause="The check is in `needs_checks` of the group, and another node has passed it since.",
     ),
+    "copy_begun": Message("the group needs a copy there", cause="Fewer copies ran than `copies` asks for."),
+    "copy_ended": Message("this copy should not run any more", cause="The copy stops, and then it does not exist."),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "data_found": Message(
         "another node has the data",
@@ -513,7 +551,8 @@ CAUSES: Final[Messages] = {
     ),
     "followed": Message(
         "the group must run on the same node as other groups",
-        cause="The group has `affinity_enforced`, and the other groups of its affinity class have moved.",
+        cause="The group has `affinity_enforced`, and the other groups of its affinity class have moved. Or a copy "
+        "that it needs does not work on its node any more.",
     ),
     "moved": Message("somebody asked for it", cause="A person moved the group, or brought it online, with a command."),
     "node_lost": Message(

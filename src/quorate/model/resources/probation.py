@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import Value, encode
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.node_values import general_values
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
@@ -55,7 +56,7 @@ def check_id_of(spec: ResourceSpec) -> str:
 
 def group_digest_of(digests: Mapping[str, str]) -> str:
     """Return one digest for several resources, which are given by their ids and digests."""
-    return _digest(encode(sorted(digests.items())))
+    return _digest(encode(sorted((stored_id(resource), digest) for resource, digest in digests.items())))
 
 
 def _digest(content: bytes) -> str:

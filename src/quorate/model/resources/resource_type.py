@@ -114,6 +114,10 @@ class Manifest(Value, frozen=True, kw_only=True):
     can_be_suspended: bool = False
     """True if the programs of a resource, and the code of its type, may be frozen and go on later. A node without a
     lease then freezes them instead of killing them. Frozen programs keep their locks on other machines."""
+    can_have_copies: bool = False
+    """True if a resource may be in a group with copies, so that it runs on several nodes at once."""
+    copies_require: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    """Properties, each with the values of which it must have one if the resource is in a group with copies."""
     is_replicated: bool = False
     """True if replicas of the resource stand by on the other possible owners (`sdk.replicated_type`)."""
     keeps_acknowledged_changes: bool = True
@@ -147,6 +151,13 @@ class Manifest(Value, frozen=True, kw_only=True):
     def changes_more(self) -> bool:
         """Return True if resources change their node in ways that only the code of the type can undo."""
         return not (ENDED_BY_KERNEL | {"file_system"}).issuperset(self.handle_kinds)
+
+    def allows_copies(self, properties: Mapping[str, PropertyValue]) -> bool:
+        """Return True if a resource with these properties may run on several nodes at once."""
+        values = {one.name: properties.get(one.name, one.default) for one in self.properties}
+        differing = {name.partition("@")[0] for name in properties if "@" in name}
+        fits = all(values.get(name) in choices and name not in differing for name, choices in self.copies_require)
+        return self.can_have_copies and not self.is_replicated and fits
 
     def has(self, characteristic: Characteristic) -> bool:
         """Return True if the type has all these characteristics."""

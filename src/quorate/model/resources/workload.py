@@ -105,6 +105,8 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     """The proof that the type requires, because the kernel cannot end all its resource handles within G (design §4)."""
     can_be_suspended: bool = False
     """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
+    can_have_copies: bool = False
+    """True if the type allows that a resource with these properties runs on several nodes at once."""
     tries_values: bool = False
     """True if the nodes try new properties before these are stored."""
 
@@ -123,6 +125,10 @@ CORE_GROUP: Final = "636f7265-0000-4000-8000-000000000001"
 """The id of the core group, which has the cluster's own address and name. Every cluster has at most one core group."""
 CORE_ADDRESS: Final = "636f7265-0000-4000-8000-000000000002"
 """The id of the resource with the cluster's own address."""
+
+
+ALL_COPIES: Final = 64
+"""The largest number of copies. With this number, every node of the largest cluster has a copy."""
 
 
 class GroupSpec(Value, frozen=True, kw_only=True):
@@ -154,6 +160,10 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     preferred_site: str = ""
     reads_from: str = ""
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
+    copies: int = 1
+    """On how many nodes the group runs at once (`model.resources.copies`)."""
+    needs_copy_of: tuple[str, ...] = ()
+    """The names of the groups of which a copy must work on the owner."""
     needs_checks: tuple[str, ...] = ()
     """The names of the checks that the owner should pass. They move the group, and never stop it."""
     needs_labels: tuple[str, ...] = ()
@@ -172,6 +182,11 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     def is_core(self) -> bool:
         """Return True for the core group. It starts first, and no other group waits for it (decision 0174)."""
         return self.id == CORE_GROUP
+
+    @property
+    def has_copies(self) -> bool:
+        """Return True if only copies of this group run. The group itself then has no owner."""
+        return self.copies > 1
 
     @property
     def start_rank(self) -> tuple[bool, int, str]:
@@ -225,6 +240,8 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     persistent_state: bool = False
     own_states: dict[str, bool] = {}
     """The desired states of single resources, by id. Any other resource has the desired state of the group."""
+    stopped_on: tuple[int, ...] = ()
+    """The nodes on which no copy of the group should run."""
     move: Move | None = None
     clear_failures: int = 0
     """This number rises when an administrator brings the group online or moves it. Earlier failures are then not

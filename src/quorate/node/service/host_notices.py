@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from quorate.core.group_run import Respecify
 from quorate.core.reasons import node_name
 from quorate.model import keys
+from quorate.model.resources.copies import copy_id, copy_node, stored_id
 from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.loop import ServiceDecisions
@@ -60,11 +61,14 @@ class HostNotices:
 
         `touched` contains the changed keys. It is None if the whole database was read again.
         """
-        for resource in list(self._affected_resources(touched)):
+        affected = [one for one in self._affected_resources(touched) if not copy_node(one)]
+        for resource in [*affected, *(copy_id(one, self._decisions.node) for one in affected)]:
             known = self._decisions.view.resources.get(resource)
             if known is not None:
                 self._known[resource] = known.record
                 self._send_specification(known.record)
+            elif stored_id(resource) in self._decisions.view.resources:
+                continue  # only the copy has ended, and may begin again
             elif (former := self._known.pop(resource, None)) is not None:
                 self._deleted(former)
 
@@ -74,7 +78,9 @@ class HostNotices:
             known = self._decisions.view.resources.get(resource)
             if known is not None:
                 connection.send(Respecify(self._decisions.spec_for_host(known.record)))
-            elif resource not in connection.present:  # `HostConnections` ends deleted resources that still run
+            elif (
+                resource not in connection.present and stored_id(resource) not in self._decisions.view.resources
+            ):  # `HostConnections` ends deleted resources that still run
                 connection.close(resource, deleted=True)
 
     def _affected_resources(self, touched: Iterable[str] | None) -> Iterator[str]:
@@ -88,6 +94,8 @@ class HostNotices:
                 yield key.removeprefix(keys.SPEC_RESOURCE)
             elif key.startswith(keys.SPEC_GROUP):
                 yield from view.resources_of.get(key.removeprefix(keys.SPEC_GROUP), {})
+            elif key.startswith(keys.ASSIGNMENT) and copy_node(key) == self._decisions.node:
+                yield from view.resources_of.get(stored_id(key.removeprefix(keys.ASSIGNMENT)), {})
 
     def _send_specification(self, spec: ResourceSpec) -> None:
         for connection in self._connections():

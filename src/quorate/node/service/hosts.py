@@ -26,6 +26,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.replication import ALONE, Setting
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import ServiceDecisions
@@ -402,7 +403,9 @@ class HostConnections:
         for resource in present:
             if resource not in self._decisions.view.resources and not self._group_of(resource):
                 # The resource was deleted while no service ran that could end it.
-                self._connections[host].close(resource, deleted=True)
+                self._connections[host].close(
+                    resource, deleted=stored_id(resource) not in self._decisions.view.resources
+                )
         self.notices.send_missed_changes(self._connections[host])
         self._undecided.clear()
         self._changed()

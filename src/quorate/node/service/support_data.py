@@ -143,7 +143,7 @@ class SupportData:
 
     def _secrets(self) -> SecretMask:
         """Return the mask for all secret values of the cluster that this node can read."""
-        holders: list[Holder] = [known.record for known in self._view.resources.values()]
+        holders: list[Holder] = [known.record for known in self._view.stored_resources.values()]
         holders += [known.record for known in self._view.fence_devices.values()]
         holders += [known.record for known in self._view.alert_receivers.values()]
         found = set[str]()

@@ -19,6 +19,7 @@ from quorate.model import keys
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
 from quorate.model.base import Damaged, LocalValue, decode, encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
+from quorate.model.resources.copies import stored_id
 from quorate.ports.store import Store
 
 READ_LIMIT_S: Final = 5.0
@@ -74,7 +75,7 @@ def owner_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ..
     return (
         Unchanged(keys.member(node), member.revision),
         Unchanged(keys.ASSIGNMENT + spec.record.group, assignment.revision),
-        Unchanged(keys.SPEC_RESOURCE + resource, spec.revision),
+        Unchanged(keys.SPEC_RESOURCE + stored_id(resource), spec.revision),
     )
 
 

@@ -101,7 +101,7 @@ class DiskSpaceTask:
         owned = {group for group, known in view.assignments.items() if known.record.owner == node}
         return [
             spec
-            for spec in (known.record for _, known in sorted(view.resources.items()))
+            for spec in (known.record for _, known in sorted(view.stored_resources.items()))
             if node in view.replicas.get(spec.id, ())
             or (spec.group in owned and resource_fact(view, spec).state == "online")
         ]

@@ -24,6 +24,7 @@ from quorate.model import keys
 from quorate.model.base import MutableState, encode
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.records import Absent, Guard, Put, Unchanged
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.group_data import GroupData, StoredValue, group_data_in
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
@@ -56,7 +57,9 @@ def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, .
     spec, member = view.resources.get(resource), view.authority.up().get(node)
     if spec is None or member is None:
         return None
-    return Unchanged(keys.member(node), member.revision), Unchanged(keys.SPEC_RESOURCE + resource, spec.revision)
+    return Unchanged(keys.member(node), member.revision), Unchanged(
+        keys.SPEC_RESOURCE + stored_id(resource), spec.revision
+    )
 
 
 class _Rate(MutableState):

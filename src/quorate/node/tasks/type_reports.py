@@ -56,7 +56,7 @@ class TypeReportTask:
             not_stored = await in_thread(store_types, self._context.file_paths.registered_types, registered, damaged)
             if not self._context.is_up():
                 continue  # the admission of this node wakes this task again
-            used = {known.record.type for known in view.resources.values()}
+            used = {known.record.type for known in view.stored_resources.values()}
             removed = type_report(view, self._context.node).received.keys() - used - registered.keys()
             report = await in_thread(self._examine, sorted(used | registered.keys()), removed)
             received = {name: record.version for name, record in registered.items()}

@@ -62,7 +62,7 @@ class UnitControlTask:
     async def _take_control(self) -> UnitsFact:
         """Take control of all units that resources use, and release the others. Return the report about them."""
         context = self._context
-        specs = (known.record for known in context.view.resources.values())
+        specs = (known.record for known in context.view.stored_resources.values())
         wanted = {unit: spec.group for spec in specs if (unit := unit_of(spec.type))}
         states: dict[str, UnitState] = dict.fromkeys(wanted, "missing")
         fact = UnitsFact(node=context.node, incarnation=context.membership.incarnation, units=states)

@@ -371,6 +371,7 @@ def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAge
         ),
         handle_kinds=("process",) if f"{provider}:{name}" in ONLY_PROCESSES else ("process", "unknown"),
         can_be_suspended=f"{provider}:{name}" in ONLY_PROCESSES,
+        can_have_copies=f"{provider}:{name}" in ONLY_PROCESSES,
         separate_monitor=False,
     )
     return type(

@@ -21,7 +21,8 @@ from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Guard, Put, Unchanged, Write, guard
+from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import Assignment, wants_online
 from quorate.node.service.decisions.outputs import Decided
 
@@ -94,7 +95,7 @@ class Coordinator:
         found = decide_batch(view, due, decision_time, take=batch.take)
         for group, group_result in found.results.items():
             self._update_waiting(group, group_result)
-        decided = [Decided(decision.assignment) for decision in found.decisions]
+        decided = [Decided(decision.assignment) for decision in found.decisions if not decision.removes]
         again = {decision.assignment.group for decision in found.decisions} | found.postponed
         self._next_maintenance_end_s = next_node_maintenance_end_s(view, wall_s)
         check_times_s = (self._next_maintenance_end_s, *self._waiting.values())
@@ -135,7 +136,10 @@ class _Transaction:
             if member is not None:
                 self.guards[keys.member(node)] = Unchanged(keys.member(node), member.revision)
         value = encode(made)
-        self.writes[key] = Put(key, value)
+        self.writes[key] = Delete(key) if decision.removes else Put(key, value)
+        if known is None:  # otherwise an assignment could stay behind after its group was deleted
+            stored = stored_id(made.group)
+            self.guards[keys.SPEC_GROUP + stored] = guard(keys.SPEC_GROUP + stored, view.groups[stored])
         self._size_bytes += len(key) + len(value)
         wanted, intent = intent_after(view, decision), view.intents.get(made.group)
         if wanted is not None and intent is not None:
@@ -155,9 +159,9 @@ class _Transaction:
         The assignments of other groups need no guard, because only the coordinator writes assignments.
         """
         view = self._view
-        if made.phase != "run" or not wants_online(view.intent(made.group)):
+        if made.phase != "run" or not wants_online(view.intent(stored_id(made.group))):
             return
-        for other in incompatible_groups(placement_state, view.groups[made.group].record):
+        for other in map(stored_id, incompatible_groups(placement_state, view.groups[stored_id(made.group)].record)):
             place, intent = keys.INTENT_GROUP + other, view.intents.get(other)
             self.guards.setdefault(place, guard(place, intent))
 

@@ -12,6 +12,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.group_run import GroupRun
 from quorate.core.group_run.durations import last_durations
@@ -151,7 +152,7 @@ class GroupOwner:
         may_start = lease_valid and up and self._may_begin(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
-        may_start = may_start and uncontrolled_unit(self._view, self.node, units_of(stopped)) is None
+        may_start = may_start and uncontrolled_unit(self._view, assignment, units_of(stopped)) is None
         commands, fact, due = run.step(
             now,
             assignment,
@@ -310,7 +311,7 @@ class GroupOwner:
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
-        if known is None or spec is None or known.record.owner == self.node:
+        if known is None or spec is None or known.record.owner == self.node or is_copy(group):
             return []
         owner = self._view.authority.members.get(known.record.owner)
         suspected = owner is not None and owner.record.suspicion is not None

@@ -1,0 +1,76 @@
+"""Commands that start and stop the copy of a group on one node."""
+
+from __future__ import annotations
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.lookup import guard_group, guard_intent
+from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import health_of, is_copy
+from quorate.core.placement.choose import objection
+from quorate.core.reasons import in_words
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, Refused, error
+from quorate.model.resources.copies import copy_id
+from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, wants_online
+from quorate.model.shown_text import listed
+
+
+def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
+    """Let a node have a copy again, and reset the failure counts. If the group is stopped, only this copy starts."""
+    intent, copy = view.intent(group.id), copy_id(group.id, node.node)
+    if node.node not in intent.stopped_on and health_of(view, copy) == "works":
+        return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
+    if copy not in view.groups and (why := objection(view, group, node.node, runs=True)) is not None:
+        raise Refused(
+            [error("node_cannot_own", where="group", group=group.name, node=node.name, reason=in_words(view, why))]
+        )
+    if not wants_online(intent):
+        intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
+    wanted = replace(
+        intent,
+        stopped_on=tuple(one for one in intent.stopped_on if one != node.node),
+        clear_failures=intent.clear_failures + 1,
+        online_requested_at_s=context.at_s,
+    )
+    return _change(view, group, copy, wanted, context, "online")
+
+
+def stop_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
+    """Stop the copy on one node, after the groups that need it have left. No copy starts there until somebody asks."""
+    intent, copy = view.intent(group.id), copy_id(group.id, node.node)
+    if node.node in intent.stopped_on or not wants_online(intent):
+        return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
+    wanted = replace(intent, stopped_on=tuple(sorted((*intent.stopped_on, node.node))))
+    return _change(view, group, copy, wanted, context, "offline")
+
+
+def _change(
+    view: ClusterView, group: GroupSpec, copy: str, intent: GroupIntent, context: ChangeContext, verb: str
+) -> Change[ChangeResult]:
+    guards = (guard_group(view, group.id), guard_intent(view, group.id))
+    change = Change(
+        guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=copy, name=view.group_name(copy))
+    )
+    return audited(change, context, verb, "group")
+
+
+def needed_problems(view: ClusterView, group: GroupSpec) -> list[Problem]:
+    """Return a problem if groups that should be online need the copies of this group."""
+    names = [
+        spec.name
+        for spec in view.needing.values()
+        if group.name.casefold() in map(str.casefold, spec.needs_copy_of) and wants_online(view.intent(spec.id))
+    ]
+    if not names:
+        return []
+    return [error("copies_needed", where="group", override="--force", group=group.name, needing=listed(sorted(names)))]
+
+
+def refuse_all_copies(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
+    """Raise Refused if a command for one running program names a group with copies, or one of its resources."""
+    group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
+    if not is_copy(group.id) and (copies := view.running_as(group.id)) and group.has_copies:
+        example = view.group_name(copies[0]) + ("" if about is group else f"/{about.name}")
+        raise Refused([error("name_one_copy", where="group", group=group.name, example=example)])

@@ -1,0 +1,98 @@
+"""Tell how the copy of a group on a node is, and whether it serves the groups that need it (decision 0259)."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from quorate.core.cluster_view import ClusterView
+from quorate.model.resources.copies import AT, copy_id, copy_node, stored_id
+from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
+
+CopyHealth = Literal["works", "starts", "failed", "absent"]
+"""*starts*: the copy starts or restarts. *failed*: it has no restart left. *absent*: it does not run, or stops."""
+
+
+def health_of(view: ClusterView, copy: str) -> CopyHealth:
+    """Return how a copy is, by the report of its node."""
+    known, intent = view.assignments.get(copy), view.intent(copy)
+    if known is None or not view.owner_is_up(known.record):
+        return "absent"
+    if known.record.phase != "run":
+        return "failed" if known.record.cause == "resource_failed" else "absent"
+    members = view.resources_of.get(copy, {}).values()
+    counting = [spec for spec in members if spec.critical] or list(members)
+    if not counting or not all(should_be_online(spec, intent) for spec in counting):
+        return "absent"
+    fact = view.fact(known.record)
+    if fact is None or any(spec.id not in fact.resources for spec in counting):
+        return "starts"
+    reports = (fact.resources[spec.id] for spec in counting)
+    down = [one for one in reports if one.working_state != "online" and not one.is_spare]
+    if not down:
+        return "works"
+    is_lasting = fact.gives_up is not None or any(
+        one.exhausted or one.retries or one.state == "unable_to_stop" for one in down
+    )
+    return "failed" if is_lasting and fact.clear_failures == intent.clear_failures else "starts"
+
+
+def working_nodes(view: ClusterView, group: str) -> list[int]:
+    """Return the nodes on which a copy of the group works."""
+    return sorted(node for node, copy in view.copies.get(group, {}).items() if health_of(view, copy) == "works")
+
+
+def copy_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
+    """Return why a copy that the group needs does not work on the node, a lasting reason first; None if all work."""
+    found = (_obstacle(view, name, node) for name in group.needs_copy_of)
+    return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)
+
+
+def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
+    needed = view.copied.get(name.casefold())
+    intent = view.intent(needed.id) if needed is not None else None
+    if needed is None or intent is None or not wants_online(intent) or node in intent.stopped_on:
+        return Reason(code="copy_stopped", node=node, subject=name)
+    health = health_of(view, copy_id(needed.id, node))
+    code = {"works": "", "starts": "copy_starts", "failed": "copy_failed", "absent": "copy_absent"}[health]
+    return Reason(code=code, node=node, subject=needed.name) if code else None
+
+
+def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
+    """Return the nodes on which the group may run, as far as the copies that it needs decide that.
+
+    These are the nodes on which the copies work. The group also waits on its own node for a copy that starts. If the
+    copies work nowhere, as after the start of the cluster, it may wait on every node that is about to have them.
+    """
+    found = {node: copy_obstacle(view, group, node) for node in view.authority.up()}
+    working = {node for node, why in found.items() if why is None}
+    known = view.assignments.get(group.id)
+    waiting = found.keys() & {known.record.owner if known is not None else 0} if working else found.keys()
+    return frozenset(working | {node for node in waiting if _is_coming(view, found[node])})
+
+
+def _is_coming(view: ClusterView, why: Reason | None) -> bool:
+    if why is None or why.code != "copy_absent":
+        return why is not None and why.code == "copy_starts"
+    needed = view.copied[why.subject.casefold()]
+    known = view.assignments.get(copy_id(needed.id, why.node))
+    return needed.copies >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
+
+
+def groups_that_need(view: ClusterView, copy: str) -> list[str]:
+    """Return the names of the groups that need this copy, and may still run on its node."""
+    name, node = view.groups[stored_id(copy)].record.name.casefold(), copy_node(copy)
+    found = []
+    for spec in view.needing.values():
+        own = copy_id(spec.id, node) if spec.has_copies else spec.id
+        known = view.assignments.get(own)
+        if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):
+            continue
+        fact = view.fact(known.record)
+        if wants_online(view.intent(own)) and not (fact is not None and fact.stopped):
+            found.append(spec.name)
+    return sorted(found)
+
+
+def is_copy(group_or_resource: str) -> bool:
+    """Return True if this id or name is that of a copy, or of one of its resources."""
+    return AT in group_or_resource

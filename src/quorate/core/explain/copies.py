@@ -1,0 +1,81 @@
+"""Describe the copies of a group: how many work, and what is the matter on each node."""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import copy_obstacle, health_of, working_nodes
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.copies import decide_copies
+from quorate.core.placement.choose import objection
+from quorate.core.placement.filters import demands, rule_against
+from quorate.core.placement.state import PlacementState
+from quorate.core.reasons import in_words, node_name
+from quorate.model.base import LocalValue
+from quorate.model.resources.copies import copy_id
+from quorate.model.resources.workload import GroupSpec, Reason, wants_online
+from quorate.model.shown_text import counted
+
+
+class NodeCopy(LocalValue):
+    """Says what one node has of a group with copies."""
+
+    node: int
+    copy: str
+    """The id of the copy; empty if the node has none."""
+    why: str
+    """Why no copy works there, or why the copy should end; empty if all is well."""
+    is_missing: bool
+    """True if a copy should work there and does not, although nobody has stopped it or its node."""
+
+
+class Copies(LocalValue):
+    """Says where the copies of a group work."""
+
+    working: tuple[int, ...]
+    wanted: int
+    """How many copies would run if all nodes were up."""
+    nodes: tuple[NodeCopy, ...]
+
+    @property
+    def place(self) -> str:
+        """Where the group works, such as "2 of 3 nodes"."""
+        count = len(self.working)
+        return counted(count, "node") if count >= self.wanted else f"{count} of {counted(self.wanted, 'node')}"
+
+
+def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> Copies:
+    """Return the state of the copies of a stored group."""
+    state, intent, working = PlacementState(view, wall_s), view.intent(group.id), working_nodes(view, group.id)
+    waits = decide_copies(state, group, DecisionTime(wall_s)).waits
+    asked = demands(state, group, runs=False, room=False)
+    is_short = len(view.copies.get(group.id, ())) < group.copies
+    nodes, possible = [], 0
+    for node in sorted(view.nodes):
+        copy, rule = copy_id(group.id, node), rule_against(state, group, node, asked)
+        is_meant = rule is None or rule.code not in {"not_possible_owner", "label_missing"}
+        possible += is_meant
+        if copy in view.groups and view.owner_is_up(view.assignments[copy].record):
+            is_missing = health_of(view, copy) == "failed" and len(working) < group.copies
+            why = _trouble(view, group, copy, [one for one in waits if one.node == node])
+            nodes.append(NodeCopy(node, copy, why, is_missing))
+        elif not wants_online(intent) or node in intent.stopped_on:
+            nodes.append(NodeCopy(node, "", "it is stopped on request", is_missing=False))
+        elif (found := objection(state, group, node, runs=True)) is not None:
+            is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
+            nodes.append(NodeCopy(node, "", in_words(view, found), is_missing))
+        else:
+            general = next((in_words(view, one) for one in waits if not one.node), "a copy is about to start")
+            why = general if is_short else f"{counted(group.copies, 'other node')} have the copies"
+            nodes.append(NodeCopy(node, "", why, is_missing=False))
+    return Copies(tuple(working), min(group.copies, possible), tuple(nodes))
+
+
+def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]) -> str:
+    now = view.assignments[copy].record
+    fact, members = view.fact(now), view.resources_of[copy]
+    for resource, report in fact.resources.items() if fact is not None else ():
+        if report.state != "online" and resource in members and (detail := report.detail or report.last_failure):
+            return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"
+    lacking = copy_obstacle(view, group, now.owner)
+    reasons = now.reasons if now.phase == "hold" else waits or ([lacking] if lacking is not None else [])
+    return "; ".join(in_words(view, reason) for reason in reasons)

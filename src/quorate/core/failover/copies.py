@@ -1,0 +1,261 @@
+"""Decide on which nodes the copies of a group run, and move the groups that need a copy (decision 0259).
+
+A copy exists as long as it has an assignment. The assignment *run* begins it, and *hold* stops it. The assignment is
+deleted after the node has reported the stop, or was lost with the proof that the group requires. A new copy begins only
+while fewer than `copies` others can be active. Only the coordinator writes assignments, so there are never more.
+"""
+
+from __future__ import annotations
+
+from quorate.core.checks import check_obstacle, failed_verdicts
+from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import copy_obstacle, groups_that_need, health_of, working_nodes
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.decision import (
+    Decision,
+    DecisionResult,
+    assignment_result,
+    first_assignment,
+    run_assignment,
+    stop_assignment,
+)
+from quorate.core.failover.failed_check import has_passed_since
+from quorate.core.failover.limit import failover_limit
+from quorate.core.failover.lost_owner import stays_offline
+from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
+from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.placement.choose import Candidate, choose, place
+from quorate.core.placement.filters import BY_OTHERS, demands, rule_against
+from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
+from quorate.model.base import replace
+from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, wants_online
+
+
+def decide_copies(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
+    """Return the decisions about all copies of a stored group.
+
+    If a group has just got copies, or has none any more, everything that runs in the former way ends first.
+    """
+    view = placement_state.view
+    present = [view.assignments[own].record for own in view.running_as(group.id)]
+    if not group.has_copies or group.id in view.assignments:
+        why = Reason(code="copies_changed")
+        return DecisionResult(tuple(filter(None, (_end(view, now, why, time) for now in present))), (why,))
+    return _Copies(placement_state, group, present, time).result()
+
+
+def may_be_active(view: ClusterView, now: Assignment) -> bool:
+    """Return True unless it is proved that nothing runs under this assignment, and nothing will."""
+    if not view.owner_is_up(now):
+        return missing_proof(view, now.group) is not None
+    fact = view.fact(now)
+    return now.phase != "hold" or fact is None or not fact.stopped
+
+
+def _end(
+    view: ClusterView, now: Assignment, why: Reason, time: DecisionTime, cause: str = "copy_ended"
+) -> Decision | None:
+    """Return the next step that ends a copy; None while its stop, or the proof for its lost node, is awaited."""
+    move = view.intent(now.group).move
+    if not may_be_active(view, now):
+        return Decision(now, move, (now.owner,), removes=True)
+    if now.phase == "hold" or not view.owner_is_up(now):
+        return None
+    return Decision(run_assignment(view, now, now.owner, cause, (why,), time, phase="hold"), move, (now.owner,))
+
+
+class _Copies:
+    """Makes the decisions about the copies of one group, for one state of the cluster."""
+
+    def __init__(self, state: PlacementState, group: GroupSpec, present: list[Assignment], time: DecisionTime) -> None:
+        self._state, self._view, self._group, self._present, self._time = state, state.view, group, present, time
+        self._intent = state.view.intent(group.id)
+        self._free = group.copies - sum(may_be_active(state.view, now) for now in present)
+        self._made: dict[int, Decision] = {}
+        self._waits: list[Reason] = []
+        self._checks_s: list[float] = []
+
+    def result(self) -> DecisionResult:
+        """Return the decisions that end copies and those that begin copies."""
+        view, wall_s = self._view, self._time.wall_s
+        is_wanted = wants_online(self._intent)
+        pause = (in_maintenance(view, self._group.id, 0, wall_s) or self._cold_start()) if is_wanted else None
+        spare = self._spare_nodes() if is_wanted and pause is None else []
+        running = []
+        for now in self._present:
+            if now.phase != "run" or not view.owner_is_up(now):
+                if not self._remembers_failure(now, is_needed=self._free > 0 and not spare):
+                    self._end(now, Reason(code="not_wanted"))
+            elif not is_wanted:
+                self._end(now, Reason(code="not_wanted"))
+            elif not self._leaves(now) and in_maintenance(view, now.group, now.owner, wall_s) is None:
+                running.append(now)
+        is_stopping = any(now.phase == "hold" and may_be_active(view, now) for now in self._present)
+        if self._free > 0:
+            self._begin(spare)
+        elif not is_stopping and not any(not one.removes for one in self._made.values()):
+            self._give_up_places(running, spare)
+        if pause is not None:
+            self._waits.append(pause)
+            self._checks_s += filter(None, [maintenance_end_s(view, self._group.id, 0, wall_s)])
+        waits = tuple(dict.fromkeys(self._waits))
+        return DecisionResult(tuple(self._made.values()), waits, min(self._checks_s, default=None))
+
+    def _end(self, now: Assignment, why: Reason, cause: str = "copy_ended") -> None:
+        if (decision := _end(self._view, now, why, self._time, cause)) is not None:
+            self._made[now.owner] = decision
+
+    def _cold_start(self) -> Reason | None:
+        """Return the setting that keeps the group offline since the cluster was formed, until somebody starts it."""
+        view, formed, intent = self._view, self._view.formed, self._view.intents[self._group.id]
+        if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._present)):
+            return None
+        return stays_offline(self._state, self._group, cold=not formed.record.machine_kept_running)
+
+    def _spare_nodes(self) -> list[Candidate]:
+        """Return the nodes without a copy that could have one, the best first."""
+        view = self._view
+        taken = {now.owner for now in self._present if view.owner_is_up(now)} | set(self._intent.stopped_on)
+        if taken.issuperset(self._state.able):
+            return []
+        found = place(self._state, self._group, "place", without=frozenset(taken))
+        if self._free > len(found.candidates):
+            self._waits += (why for why in found.against if why.code in BY_OTHERS and why.node not in taken)
+        return list(found.candidates)
+
+    def _begin(self, spare: list[Candidate]) -> None:
+        """Begin copies on the best nodes. If they are kept apart, each one changes the choice for the next one."""
+        view, group = self._view, self._group
+        count = 1 if group.anti_affinity_class_names or group.spread_class_names else self._free
+        is_choice = len(spare) > self._free
+        for best in spare[:count]:
+            copy = replace(group, id=copy_id(group.id, best.node))
+            made = first_assignment(view, copy, best.node, (best.reason,) if is_choice else (), self._time)
+            made = replace(made, cause="copy_begun", clear_failures=self._intent.clear_failures)
+            self._made[best.node] = Decision(made, None, (best.node,))
+
+    def _remembers_failure(self, now: Assignment, *, is_needed: bool) -> bool:
+        """Return True if a copy that has failed stays on hold, so that its node is not chosen again for a while."""
+        until_s = self._time.as_past(now.at_s) + 3600 * (self._group.failover_period_h or 1)
+        barred = self._state.barred.get(now.owner)
+        is_kept = (
+            now.cause == "resource_failed"
+            and now.clear_failures == self._intent.clear_failures
+            and wants_online(self._intent)
+            and self._view.owner_is_up(now)
+            and (barred is None or barred.code not in EMPTYING_REASONS)
+            and self._time.wall_s < until_s
+            and not is_needed
+        )
+        if is_kept:
+            self._waits.append(Reason(code="copy_failed", node=now.owner, subject=self._group.name))
+            self._checks_s.append(until_s)
+        return is_kept
+
+    def _leaves(self, now: Assignment) -> bool:
+        """End a copy that should not run on its node, unless it is still needed. Return True if it should not run."""
+        why = self._reason_to_end(now)
+        if why is None:
+            return False
+        if (obstacle := obstacle_to_end(self._view, now, why)) is None:
+            self._end(now, why)
+        else:
+            self._waits += (why, obstacle)
+        return True
+
+    def _reason_to_end(self, now: Assignment) -> Reason | None:
+        view, group, node = self._view, self._group, now.owner
+        if node in self._intent.stopped_on:
+            return Reason(code="copy_stopped", node=node, subject=group.name)
+        if (barred := self._state.barred.get(node)) is not None and barred.code in EMPTYING_REASONS:
+            return barred
+        if in_maintenance(view, now.group, node, self._time.wall_s) is not None:
+            return None
+        fact = view.fact(now)
+        if fact is not None and all(one.state in STOPPED_STATES for one in fact.resources.values()):
+            unfit = rule_against(self._state, group, node, demands(self._state, group, runs=False, room=False))
+            if unfit is not None:
+                return unfit
+        lacking = copy_obstacle(view, group, node)
+        if lacking is None or lacking.code == "copy_starts":
+            return None
+        # If no other copy has what it needs, this one keeps running: a service without a part is better than none.
+        is_served = any(copy_obstacle(view, group, other) is None for other in working_nodes(view, group.id))
+        return lacking if is_served else None
+
+    def _give_up_places(self, running: list[Assignment], spare: list[Candidate]) -> None:
+        """End the copies that are too many, or else one copy that another node would run better."""
+        view = self._view
+        if self._free < 0:
+            order = sorted(running, key=self._worth)
+            for now in order[: min(-self._free, max(0, len(running) - self._group.copies))]:
+                self._end(now, Reason(code="copy_surplus", detail=str(self._group.copies)))
+            return
+        tried = sum(now.cause == "resource_failed" for now in self._present)
+        for now in running if spare else ():
+            if health_of(view, now.group) == "failed" and tried < failover_limit(view, self._group):
+                fact = view.fact(now)
+                # Settings that have never worked anywhere are not tried on one node after the other.
+                if (fact is not None and fact.gives_up is not None) or working_nodes(view, self._group.id):
+                    self._end(
+                        now, Reason(code="copy_failed", node=now.owner, subject=self._group.name), "resource_failed"
+                    )
+                    return
+            if (why := self._failed_check(now, spare[0].node)) is not None:
+                self._end(now, why)
+                return
+
+    def _worth(self, now: Assignment) -> tuple[bool, bool, bool, int]:
+        """Return the key by which the copy that is missed least comes first."""
+        works, is_needed = health_of(self._view, now.group) == "works", bool(groups_that_need(self._view, now.group))
+        return works, is_needed, now.owner in self._group.preferred_owners, -now.owner
+
+    def _failed_check(self, now: Assignment, other: int) -> Reason | None:
+        """Return the check that has failed on the node of a copy, if the other node has passed it since."""
+        view, group = self._view, self._group
+        failed = failed_verdicts(view, group, now.owner)
+        if not failed or check_obstacle(view, group, other) is not None or group.locked_from_moving:
+            return None
+        if not all(has_passed_since(view, check, other, known.revision) for check, known in failed.items()):
+            return None
+        why = check_obstacle(view, group, now.owner)
+        if why is not None and (obstacle := obstacle_to_end(view, now, why)) is not None:
+            self._waits += (why, obstacle)
+            return None
+        return why
+
+
+def obstacle_to_end(view: ClusterView, now: Assignment, why: Reason) -> Reason | None:
+    """Return why a copy keeps running although it should end for the reason `why`; None if it can end."""
+    if health_of(view, now.group) in {"failed", "absent"}:
+        return None
+    if needing := groups_that_need(view, now.group):
+        return Reason(code="copy_needed", node=now.owner, subject=", ".join(needing))
+    is_last = why.code != "copy_stopped" and working_nodes(view, stored_id(now.group)) == [now.owner]
+    return Reason(code="last_copy", node=now.owner) if is_last and why.code not in _FINAL else None
+
+
+_FINAL = frozenset({"node_stopping", "node_evicted_soon"})
+"""Reasons for which even the last working copy ends, because its node goes away."""
+
+
+def follow_copies(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime
+) -> DecisionResult | None:
+    """Move a group to a node on which the copies that it needs work, if one has failed or ends on its own node.
+
+    A copy that only restarts moves nothing. If no other node is better, the group stays as it is.
+    """
+    view = placement_state.view
+    why = copy_obstacle(view, group, now.owner) if wants_online(view.intent(group.id)) else None
+    if why is None or why.code == "copy_starts":
+        return None
+    if group.locked_from_moving:
+        return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
+    best, against = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))
+    if best is None or copy_obstacle(view, group, best.node) is not None:
+        others = (one for one in against if one.node != now.owner)
+        return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *others))
+    made = stop_assignment(now, best.node, "followed", (why, best.reason), time)
+    return assignment_result(replace(made, no_failback_to=now.no_failback_to), now.owner, best.node)

@@ -1,0 +1,73 @@
+"""Contains the messages about groups that run on several nodes at once."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.model.messages.message import Message, Messages
+
+PROBLEMS: Final[Messages] = {
+    "name_of_a_copy": Message(
+        "{name:NAME} belongs to one copy, but this command changes all copies alike",
+        remedy="name {stored:NAME} instead. A single copy can be started, stopped, restarted, shown and explained",
+        cause="The copies of a group share their settings. `NAME@NODE=VALUE` sets a property for one node.",
+    ),
+    "copy_does_not_run": Message(
+        "group {group:GROUP} has no copy on {node}",
+        remedy="see why: quorate explain {group!q}",
+        cause="A copy exists only while it runs, starts, stops or has failed.",
+        status=404,
+    ),
+    "name_one_copy": Message(
+        "group {group:GROUP} has copies, and this would stop all of them at once",
+        remedy="name one copy after the other, such as {example:NAME}",
+        cause="The command acts on a program that runs, and each node runs one of its own.",
+        status=409,
+    ),
+    "copies_do_not_move": Message(
+        "group {group:GROUP} has copies, and a copy does not move",
+        remedy="stop one copy: quorate group stop {group:GROUP}@NODE. A node without a copy then gets one",
+        cause="Each copy of a group belongs to one node.",
+        status=409,
+    ),
+    "copies_needed": Message(
+        "{group:GROUP} cannot stop while other groups need it: {needing:GROUPS}",
+        remedy="stop these groups first, or add --force: they then keep running without it",
+        cause="The groups name it in `needs_copy_of`, and should be online.",
+        status=409,
+    ),
+    "cannot_have_copies": Message(
+        "resource {resource:RESOURCE} cannot be in a group with copies: {why:REASON}",
+        remedy="put it into a group of its own, and give that group needs_copy_of={group:GROUP}; or set copies=1",
+        cause="An address, a disk, a database or a scheduled job must be active on one node only.",
+        status=409,
+    ),
+    "needed_group_without_copies": Message(
+        "group {group:GROUP} needs a copy of {needed:NAME}, but {why:REASON}",
+        remedy="name a group with copies in needs_copy_of of {group:GROUP} ({known:NAMES}), or remove the name there",
+        cause="`needs_copy_of` can name only groups whose property `copies` is more than 1.",
+        status=409,
+    ),
+    "copies_need_each_other": Message(
+        "groups would need copies of each other in a circle: {circle:NAMES}",
+        remedy="remove one of these names from needs_copy_of",
+        cause="A copy starts after the copies that it needs, so none of these could start.",
+        status=409,
+    ),
+    "copies_restart_group": Message(
+        "group {group:GROUP} stops and starts again, because it changes between running once and running as copies",
+        remedy="watch it: quorate group show {group!q}",
+        cause="Other changes of `copies` only start or stop single copies.",
+    ),
+    "copy_stays_as_it_is": Message(
+        "{name:COPY} stays as it is for now: {reason:REASON}",
+        remedy="the request still holds. See what would help: quorate explain {group!q}",
+        cause="Other groups need the copy, or it is the last one that works, or the group has enough copies.",
+        status=409,
+    ),
+    "copy_missing": Message(
+        "group {group:GROUP} works on {place:PLACE}: {why:REASON}",
+        remedy="see what would help: quorate explain {name!q}",
+        cause="The group is served, but has fewer copies than it should. Nodes that are down or drained do not count.",
+    ),
+}

@@ -1,0 +1,37 @@
+"""Show the copies of a group."""
+
+from __future__ import annotations
+
+from quorate.model.shown_text import listed, readable
+from quorate.output.page import Section, Table
+from quorate.schema.objects import CopiesView, GroupView
+
+MOST_ROWS = 8
+"""With more nodes than this, those that are alike share a row."""
+
+
+def place_of(group: GroupView) -> str:
+    """Return where a group runs: its owner, both nodes of a move, or the number of nodes with a copy."""
+    if group.copies is not None:
+        return group.copies.place if group.desired_state == "online" or group.copies.working else ""
+    return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner
+
+
+def runs_on(group: GroupView, node: str) -> bool:
+    """Return True if the node owns the group, or has a copy of it."""
+    copies = group.copies.nodes if group.copies is not None else ()
+    return group.owner == node or any(one.node == node and one.state != "offline" for one in copies)
+
+
+def copies_section(copies: CopiesView | None) -> tuple[Section, ...]:
+    """Return the table of the copies of a group; nothing for a group without copies."""
+    if copies is None:
+        return ()
+    alike: dict[tuple[str, str, str], list[str]] = {}
+    for one in copies.nodes:
+        alike.setdefault((one.state, one.detail, one.node * (len(copies.nodes) <= MOST_ROWS)), []).append(one.node)
+    rows = tuple(
+        (listed(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", readable(state), detail or "-")
+        for (state, detail, _), nodes in alike.items()
+    )
+    return (Section("Copies", table=Table(("node", "state", "detail"), rows)),)
