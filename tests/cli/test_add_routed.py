@@ -46,3 +46,14 @@ def test_values_without_an_effect_are_refused_together_with_missing_ones(line: C
     line.run(*WEB, "--address", "192.0.2.10", "--way", "routed")
     assert "only for way=arp" in line.run("resource", "set", "address", "network@node2=eth1", status=2)
     line.run("resource", "set", "address", "network=eth1", "way=arp")
+
+
+def test_group_with_copies_takes_only_what_can_be_on_several_nodes(line: CommandLine) -> None:
+    line.run("group", "create", "web", "copies=all")
+    new = ("resource", "create", "--group", "web", "--type")
+    assert "copies" in line.run(*new, "ip_address", "address", "address=192.0.2.10", status=2)
+    cloud = ("cloud", "address=192.0.2.10", "provider=aws-private")
+    assert "copies" in line.run(*new, "cloud_address", *cloud, status=2)
+    line.run(*new, "ip_address", "address", "address=192.0.2.10", "way=routed")
+    line.run(*new, "probe_port", "probe", "port=61000")
+    assert "copies" in line.run("resource", "set", "address", "way=arp", status=2)

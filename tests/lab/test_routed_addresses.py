@@ -74,6 +74,8 @@ class Routed(Cluster):
     def start_birds(self, *nodes: str) -> None:
         lines = re.findall(r"```text\n(router id.*?)```", BGP_PAGE, re.DOTALL)[0].replace("198.51.100.254", self.client)
         for machine in nodes:
+            if self.execute(machine, "ss", "-Hltn", "sport = 179"):
+                continue  # an earlier test has started it
             own = lines.replace("198.51.100.", "10.77.9.").replace("id 10.77.9.1", f"id 10.77.9.{machine[-1]}")
             self.write(machine, "/run/bird.conf", ROUTER if machine == "client" else own)
             self.start(machine, "/usr/sbin/bird", "-f", "-c", "/run/bird.conf", "-s", "/run/bird.socket")
@@ -183,6 +185,27 @@ def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster:
     cluster.until_routed_to(address)  # BFD of FRR; the other nodes have no routing daemon now
     cluster.until_state("node2", "down", "node3")
     cluster.lab.power_on("node2")
+
+
+def test_anycast_address_is_on_every_node_whose_service_runs(cluster: Routed) -> None:
+    address = "192.0.2.14"
+    cluster.start_birds("client", *NODES)
+    cluster.quorate("group create web copies=all")
+    program = f"command_line={' '.join(WEB_SERVER)} 0.0.0.0 8001"
+    cluster.quorate("resource create server --group web --type generic_application user=root restart_action=0", program)
+    cluster.quorate(
+        f"resource create address --group web --type ip_address --depends-on server way=routed address={address}"
+    )
+    cluster.quorate("resource create probe --group web --type probe_port --depends-on server port=61000")
+    cluster.quorate("group start web --wait")
+    cluster.until_routed_to(address, *NODES)
+    assert "node" in cluster.fetch(f"{address}:8001")
+    cluster.execute("node1", "fuser", "--kill", "8001/tcp")
+    cluster.until_routed_to(address, "node2", "node3")
+    cluster.lab.cut("node2", "others", networks=("a", "b"))
+    cluster.until_routed_to(address, "node3")
+    assert "node3" in cluster.fetch(f"{address}:8001")
+    assert cluster.holders(address, *NODES) == ["node3"]
 
 
 def test_pause_of_30_s_stops_nothing_with_the_recommended_lease(cluster: Routed) -> None:
