@@ -31,6 +31,7 @@ nav:
       - howto/shared-disks.md
       - howto/shares.md
       - howto/addresses.md
+      - howto/copies.md
       - howto/cloud.md
       - howto/bgp.md
       - howto/node-values.md

@@ -58,6 +58,7 @@ class Benchmark:
 BENCHMARKS: Final = (
     Benchmark("cli"),
     Benchmark("placement_speed"),
+    Benchmark("copies"),
     Benchmark("status_speed"),
     Benchmark("sim_speed"),
     Benchmark("many_nodes", profiles=("fast",), quick="--nodes 16"),

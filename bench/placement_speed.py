@@ -10,6 +10,7 @@ import gc
 import statistics
 import sys
 import time
+from collections.abc import Sequence
 
 from figures import exit_status, report
 from quorate.core.cluster_view import ClusterView
@@ -39,18 +40,22 @@ class World:
     Each decision is written to the replica at once.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, groups: int = GROUPS, copies: int = 1) -> None:
         items: list[tuple[str, Value]] = [(keys.COORDINATOR, CoordinatorRecord(node=1, epoch=1))]
         for node in range(1, NODES + 1):
             items.append((f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}")))
             items.append((keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a")))
-        for number in range(GROUPS):
+        for number in range(groups):
             group, resource = f"g{number:05}", f"r{number:05}"
             preferred = (number % NODES + 1, (number * 7) % NODES + 1) if number % 2 else ()
-            items.append((keys.SPEC_GROUP + group, GroupSpec(id=group, name=group, preferred_owners=preferred)))
+            spec = GroupSpec(id=group, name=group, preferred_owners=preferred, copies=copies)
+            items.append((keys.SPEC_GROUP + group, spec))
             items.append((keys.INTENT_GROUP + group, GroupIntent(persistent_state=True)))
             items.append(
-                (keys.SPEC_RESOURCE + resource, ResourceSpec(id=resource, name=resource, type="t", group=group))
+                (
+                    keys.SPEC_RESOURCE + resource,
+                    ResourceSpec(id=resource, name=resource, type="t", group=group, can_have_copies=True),
+                )
             )
         self.revision = 1
         self.view = ClusterView()
@@ -61,7 +66,7 @@ class World:
         self.revision = 2
         self.coordinator = Coordinator(1, self.view, lambda: 1_800_000_000.0)
 
-    def write(self, writes: list[tuple[str, bytes]]) -> None:
+    def write(self, writes: Sequence[tuple[str, bytes | None]]) -> None:
         """Write to the replica, as a watch does."""
         self.revision += 1
         changes = [Change(key, value, self.revision) for key, value in writes]
@@ -83,7 +88,7 @@ class World:
             spent += time.perf_counter() - began
             if request is None:
                 return spent
-            self.write([(write.key, write.value) for write in request.writes if isinstance(write, Put)])
+            self.write([(write.key, write.value if isinstance(write, Put) else None) for write in request.writes])
             touched = again | self.touched()
 
     def report_online(self) -> None:

@@ -19,6 +19,7 @@ ANSWERS = {
     "health_check": "tcp://10.77.9.100:80",
     "command_line": "/bin/sleep 9",
     "user": "nobody",
+    "copies": "",
     "parameters": "state=/run/dummy",
     "image": "docker.io/library/nginx:1.27",
     "definition": "/etc/web.xml",

@@ -93,6 +93,13 @@ _HEALTH: Final = Question(
     is_optional=True,
     option="--health-check",
 )
+_COPIES: Final = Question(
+    "copies",
+    "Copies",
+    "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
+    is_optional=True,
+    option="--copies",
+)
 _DISK: Final = (
     Question("device", "Disk", "a name below /dev/disk/by-id, or SERVER:/FOLDER", option="--disk"),
     Question("mount_point", "Mount point", "the folder where the file system is mounted", option="--mount-point"),
@@ -164,6 +171,52 @@ def _with_routing(template: Template) -> Template:
         return (*service, *_directors(answers, service))
 
     return replace(template, questions=(*template.questions, *_ROUTING), resources=resources)
+
+
+def _with_copies(template: Template) -> Template:
+    """Return a template that can also run its server on several nodes, if the server has no data of its own."""
+    if template.key not in {"unit", "program", "agent", "container"}:
+        return template
+
+    def resources(answers: Answers) -> tuple[NewResource, ...]:
+        found = template.resources(answers)
+        if not _has_copies(answers):
+            return found
+        # The address and what directs traffic to it exist once. So they are a group of their own.
+        front, inner = address_group(answers), {SERVER, "disk"}
+        return tuple(
+            replace(
+                one,
+                group=one.group if one.name in inner else front,
+                depends_on=" and ".join(
+                    part
+                    for part in one.depends_on.split(" and ")
+                    if part and (part[1:-1] in inner) == (one.name in inner)
+                ),
+            )
+            for one in found
+        )
+
+    return replace(template, questions=(*template.questions, _COPIES), resources=resources)
+
+
+def _has_copies(answers: Answers) -> bool:
+    return answers.get("copies", "").strip() not in {"", "1"}
+
+
+def address_group(answers: Answers) -> str:
+    """Return the name of the group that has the address of the service."""
+    return answers.get("name", "") + ("-address" if _has_copies(answers) else "")
+
+
+def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
+    """Return the groups of a service, each with its properties besides the preferred owners."""
+    name = answers.get("name", "")
+    if not _has_copies(answers) or _COPIES not in template_of(answers).questions:
+        return {name: {}}
+    copies = answers["copies"].strip()
+    found: dict[str, dict[str, PropertyValue]] = {name: {"copies": int(copies) if copies.isdecimal() else copies}}
+    return found | {one.group: {"needs_copy_of": [name]} for one in resources if one.group != name}
 
 
 def _disk(answers: Answers) -> tuple[NewResource, ...]:
@@ -357,7 +410,7 @@ _SERVICES: Final = (
     ),
     Template("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
 )
-TEMPLATES: Final = tuple(map(_with_routing, _SERVICES))
+TEMPLATES: Final = tuple(_with_copies(_with_routing(one)) for one in _SERVICES)
 
 
 def template_of(answers: Answers) -> Template:
@@ -384,12 +437,14 @@ def _preferred(answers: Answers) -> tuple[str, ...]:
 
 def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
     """Return the changes that make a service with these resources."""
-    name = answers.get("name", "")
-    group = NewGroup(name=name, preferred_owners=_preferred(answers))
-    changes = [ChangeRequest(path="/v1/groups", body=with_all_fields(group))]
+    groups = [
+        NewGroup(name=name, preferred_owners=_preferred(answers), properties=settings)
+        for name, settings in group_settings(answers, resources).items()
+    ]
+    changes = [ChangeRequest(path="/v1/groups", body=with_all_fields(group)) for group in groups]
     changes += [ChangeRequest(path="/v1/resources", body=with_all_fields(one)) for one in resources]
     if resources and answers.get("start", "yes") == "yes":
-        changes.append(ChangeRequest(path=f"/v1/groups/{quote(name, safe='')}/start"))
+        changes += [ChangeRequest(path=f"/v1/groups/{quote(group.name, safe='')}/start") for group in groups]
     return tuple(changes)
 
 
@@ -418,8 +473,9 @@ def file_of(answers: Answers) -> str:
     from quorate.wire.configuration_file import write_file  # its library costs memory, and only the assistant needs it
 
     secrets = {one.name for one in template_of(answers).questions if one.is_secret}
+    resources, preferred = resources_of(answers), _preferred(answers)
     entries = {
-        one.name: ResourceEntry(
+        (one.group, one.name): ResourceEntry(
             type=one.type,
             properties={name: value for name, value in one.properties.items() if name not in secrets},
             secrets=tuple(secrets.intersection(one.properties)),
@@ -427,8 +483,13 @@ def file_of(answers: Answers) -> str:
             possible_owners=one.possible_owners,
             settings=dict(one.common),
         )
-        for one in resources_of(answers)
+        for one in resources
     }
-    preferred = _preferred(answers)
-    group = GroupEntry(resources=entries, settings={"preferred_owners": list(preferred)} if preferred else {})
-    return write_file(Configuration(groups={answers.get("name", ""): group}))
+    groups = {
+        name: GroupEntry(
+            resources={own: entry for (group, own), entry in entries.items() if group == name},
+            settings={**settings, "preferred_owners": list(preferred)} if preferred else settings,
+        )
+        for name, settings in group_settings(answers, resources).items()
+    }
+    return write_file(Configuration(groups=groups))

@@ -26,6 +26,8 @@ class Checker(MutableState):
     """Nodes that were declared down since a person last looked at the cluster."""
     rivals: frozenset[str] = frozenset()
     """Groups of which no two may run on the same node."""
+    most_copies: int = 1
+    """The largest number of copies that a group ever has."""
     needless: list[str] = []
     """Descriptions of the outages that had no reason (promise 3)."""
 
@@ -35,6 +37,10 @@ class Checker(MutableState):
         nodes[node] = nodes.get(node, 0) + 1
         if len(nodes) > 1:
             raise Violation(f"one owner: group {group} is active on nodes {sorted(nodes)} at {now:.3f} s")
+        stored = group.partition("@")[0]
+        running = sorted(own for own, on in self.active.items() if on and own.partition("@")[0] == stored)
+        if len(running) > (1 if stored in running else self.most_copies) or group not in {stored, f"{stored}@{node}"}:
+            raise Violation(f"copies: {running} are active at {now:.3f} s, the last one on node {node}")
         beside = sorted(other for other in self.rivals if other != group and node in self.active.get(other, {}))
         if group in self.rivals and beside:
             raise Violation(f"kept apart: group {group} is active together with {beside} on node {node} at {now:.3f} s")

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Sequence
+from functools import partial
 
 from twins.quorum_storage_memory import MemoryStorage
 from twins.store_engine import MemoryEngine
 
 from quorate.model import keys
-from quorate.model.base import decode, encode
+from quorate.model.base import decode, encode, replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
@@ -115,7 +116,7 @@ class SimCluster:
     def suspend_limit_s(self, group: str) -> int:
         """Return the property `suspend_limit_s` of a group."""
         limits = self.options.suspend_limits_s
-        return limits[(int(group.removeprefix("g")) - 1) % len(limits)]
+        return limits[(int(group.removeprefix("g").partition("@")[0]) - 1) % len(limits)]
 
     def _quorum_at(self) -> int:
         """Return the node that runs the quorum resource's member; 0 if no node runs it."""
@@ -173,12 +174,36 @@ class SimCluster:
                     stop_failure_action=self.options.stop_failure_action,
                 )
                 writes.append(Put(keys.SPEC_RESOURCE + resource.id, encode(resource)))
+        writes += self._group_with_copies() if self.options.copies else []
         self.engine.commit((), writes)
         self.replicate()
         for n, node in self.nodes.items():
             start = self.options.first_at_s[n - 1] if self.options.first_at_s else 0.01 * n
             if start >= 0.0:
                 self.at(start, node.power_on)
+
+    def _group_with_copies(self) -> list[Put]:
+        """Return the records of group g9, and plan the changes of its number of copies."""
+
+        def spec(copies: int) -> Put:
+            proof, limit_s = self.options.required_proof, self.suspend_limit_s("g9")
+            made = GroupSpec(id="g9", name="g9", copies=copies, required_proof=proof, suspend_limit_s=limit_s)
+            return Put(keys.SPEC_GROUP + "g9", encode(made))
+
+        def change(copies: int) -> None:
+            self.engine.commit((), [spec(copies)])
+            self.replicate()
+
+        self.checker.most_copies = max(copies for _, copies in self.options.copies)
+        for at_s, copies in self.options.copies[1:]:
+            self.at(at_s, partial(change, copies))
+        resource = ResourceSpec(id="g9a", name="g9a", type="sim", group="g9", restart_threshold=1000)
+        resource = replace(resource, can_have_copies=True, can_be_suspended=True, retry_period_on_failure_ms=5000)
+        return [
+            spec(self.options.copies[0][1]),
+            Put(keys.INTENT_GROUP + "g9", encode(GroupIntent(persistent_state=True))),
+            Put(keys.SPEC_RESOURCE + "g9a", encode(resource)),
+        ]
 
     # ---------------------------------------------------------------- checks during the run
 
@@ -201,7 +226,10 @@ class SimCluster:
     def stopped(self, node: SimNode, group: str) -> None:
         """Check that a resource host that stops an online resource has a reason."""
         key = keys.ASSIGNMENT + group
-        (item,) = self.engine.read(keys=[key]).items
+        found, changes = self.engine.read(keys=[key]).items, self.options.copies[1:]
+        if "@" in group and (not found or any(copies == 1 and at_s <= self.now for at_s, copies in changes)):
+            return  # a node stops its copy as soon as it sees that the group has no copies any more
+        (item,) = found
         now = decode(item.value, Assignment, key)
         loop = node.sentinel.loop
         stays = now.owner == node.number and now.phase == "run"
@@ -272,6 +300,16 @@ class SimCluster:
             ]
             if len(online) != 1:
                 found[f"g{g}"] = online
+        if self.options.copies:
+            live = {n: node.host for n, node in self.nodes.items() if node.powered}
+            runs = [
+                n
+                for n, host in live.items()
+                for key, state in host.states.items()
+                if key[0][:2] == "g9" and state == "online"
+            ]
+            if len(runs) != min(self.options.copies[-1][1], len(live)):
+                found["g9"] = runs
         return found
 
     def whole(self) -> bool:

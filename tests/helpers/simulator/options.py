@@ -102,6 +102,8 @@ class Options(LocalValue):
     seed: int
     nodes: int = 3
     groups: int = 3
+    copies: tuple[tuple[float, int], ...] = ()
+    """From which time one more group, g9, has how many copies. Empty: there is no such group."""
     timings: Timings = DEFAULT
     sites: tuple[int, ...] = ()
     """The site of each node; empty if all nodes are at one site."""

@@ -51,6 +51,12 @@ FIRST_START_S: Final = 120.0
 @click.option(
     "--health-check", metavar="CHECK", callback=not_empty, help="Such as http://ADDRESS/ or tcp://ADDRESS:80."
 )
+@click.option(
+    "--copies",
+    metavar="NUMBER|all",
+    callback=not_empty,
+    help="Run the service on so many nodes at once. Its address gets the group NAME-address, beside a working copy.",
+)
 @click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this shared disk first.")
 @click.option("--mount-point", metavar="FOLDER", callback=not_empty, help="Mount the disk here.")
 @click.option("--file-system", metavar="KIND", callback=not_empty, help="File system of the disk. Default: ext4.")
@@ -80,17 +86,18 @@ def add(
     \b
     Examples:
       quorate add web --unit nginx --address 192.0.2.10/24
+      quorate add proxy --unit haproxy --copies all --address 192.0.2.12/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
     from quorate.cli.node_checks import node_warnings, with_findings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
-    from quorate.output.service_templates import NODE, changes_of
+    from quorate.output.service_templates import NODE, address_group, changes_of
     from quorate.schema.can_run import question_about
     from quorate.schema.changes import SeveralChanges
 
     template, answers = _answers({f"--{key.replace('_', '-')}": value for key, value in options.items() if value})
-    answers |= {"name": name, "start": "no" if no_start else "yes"}
+    answers |= {"template": template.key, "name": name, "start": "no" if no_start else "yes"}
     answers |= {NODE + node: "first" for node in split_names(preferred)}
     owners = split_names(possible_owner)
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
@@ -113,7 +120,8 @@ def add(
         session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:
         print_problem(problem)
-    _say_next(session, name, answers.get("address", ""), is_started=not no_start)
+    front = address_group(answers) if answers.get("address") else name
+    _say_next(session, name, front, answers.get("address", ""), is_started=not no_start)
 
 
 def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]:
@@ -135,6 +143,8 @@ def _answers(given: Mapping[str, str | bool]) -> tuple[Template, dict[str, str]]
     if given.keys() & {"--way", "--cloud", "--route-tables", "--cloud-command"}:
         needed += ["--address", *(["--cloud"] if given.keys() & {"--route-tables", "--cloud-command"} else [])]
     command = click.get_current_context().command_path
+    if "--copies" in given and all(one.option != "--copies" for one in template.questions):
+        raise Refused([error("service_without_copies", option=f"--{template.key}")])
     if missing := [option for option in dict.fromkeys(needed) if option not in given]:
         raise Refused([error("option_missing", command=command, option=option) for option in missing])
     return template, {asked[option]: value for option, value in given.items() if isinstance(value, str)}
@@ -169,15 +179,18 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
     """Return a problem that names the resource instead of the number of its change."""
     from quorate.model.base import replace
 
-    names = {str(number): one.name for number, one in enumerate(resources, 1)}
+    names = {str(number): one.name for number, one in enumerate(resources, len({one.group for one in resources}))}
     return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
 
 
-def _say_next(session: Session, name: str, address: str, *, is_started: bool) -> None:
+def _say_next(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
+    from quorate.output.copies import place_of
     from quorate.schema.objects import ClusterStatus, GroupView
 
     group = session.fetch(GroupView, "groups", name)
-    place = f"{name} runs on {group.owner}" + (f", at {address.partition('/')[0]}" if address else "")
+    owner = group.owner or session.fetch(GroupView, "groups", front).owner
+    place = f"{name} runs on {place_of(group)}" + (f", at {address.partition('/')[0]}" if address else "")
+    place += f", which is on {owner} (group {front})" if front != name else ""
     say(place if is_started else f"{name} is created, and offline")
     for database in (one for one in group.resources if one.type == "postgresql"):
         say(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
@@ -186,8 +199,9 @@ def _say_next(session: Session, name: str, address: str, *, is_started: bool) ->
         if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
             print_problem(problem)
     if not is_started:
-        return say(f"next: quorate group start {quote(name)} --wait")
-    drill = f"quorate drill kill {group.owner} --wait"
+        starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
+        return say(f"next: {'; '.join(starts)}")
+    drill = f"quorate drill kill {owner or 'NODE'} --wait"
     return say(f"next: when quorate status shows no problems, test a failover: {drill}")
 
 

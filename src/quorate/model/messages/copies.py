@@ -65,6 +65,11 @@ PROBLEMS: Final[Messages] = {
         cause="Other groups need the copy, or it is the last one that works, or the group has enough copies.",
         status=409,
     ),
+    "service_without_copies": Message(
+        "a service made with {option:OPTION} must be active on one node only, so it cannot have copies",
+        remedy="leave out --copies. It goes with --unit, --program, --agent and --container",
+        cause="Disks, shares, virtual machines and addresses exist once. Databases have replicas instead.",
+    ),
     "copy_missing": Message(
         "group {group:GROUP} works on {place:PLACE}: {why:REASON}",
         remedy="see what would help: quorate explain {name!q}",

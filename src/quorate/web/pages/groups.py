@@ -7,10 +7,12 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
+from quorate.model.resources.copies import AT
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
 from quorate.output.cluster_summary import ClusterSummary, as_shown, endangered, is_served, next_owners
+from quorate.output.copies import place_of
 from quorate.output.replicas import lag_text, notes_of
 from quorate.output.signs import Sign, sign_of_group, sign_of_resource
 from quorate.output.times import DAY_S
@@ -18,7 +20,7 @@ from quorate.schema.dependencies import DependencyView, GroupDependencies
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
-from quorate.schema.objects import GroupView, NodeView, PlacesList, ReplicationView, ResourceView
+from quorate.schema.objects import CopyView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
 from quorate.web.pages.long_lists import MOST_ROWS
 from quorate.web.pages.settings import shown_value
 from quorate.web.pages.trouble import ShownLog, Trouble, group_trouble
@@ -49,6 +51,10 @@ class GroupRow(LocalValue):
     since: str
     priority: PropertyValue
     addresses: tuple[str, ...]
+    place: str
+    """Where a group with copies works, in words. Empty for other groups."""
+    copies: dict[str, str] | None
+    """The state of the copy on each node; None if the group runs only once."""
 
 
 class GroupRows(LocalValue):
@@ -109,6 +115,8 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
             summary.clock.when(group.since) if group.since else "",
             group.properties.get("priority"),
             _addresses(group),
+            place_of(group) if group.copies else "",
+            {one.node: one.state for one in group.copies.nodes} if group.copies else None,
         )
         for group in page
     )
@@ -191,6 +199,10 @@ class GroupPage(LocalValue):
     replica_notes: tuple[tuple[str, str], ...]
     """The lag and the notes of each replica, in words."""
     places: tuple[PlaceRow, ...]
+    place: str
+    """Where a group with copies works, in words. Empty for other groups."""
+    copies: tuple[tuple[CopyView, Sign], ...]
+    is_copy: bool
     settings: tuple[tuple[str, str], ...]
     history: tuple[ChangeLine, ...]
 
@@ -239,6 +251,17 @@ def group_page(
             )
             for one in sorted(found.nodes, key=lambda one: one.node)
         ),
+        place=place_of(group) if group.copies else "",
+        copies=tuple(
+            (
+                one,
+                sign_of_group(one.state, "online", is_old=summary.is_old)
+                if one.state != "offline"
+                else ("off", "none"),
+            )
+            for one in (group.copies.nodes if group.copies else ())
+        ),
+        is_copy=AT in group.name,
         settings=_settings(group, len(summary.status.nodes)),
         history=tuple(latest_lines(summary.clock, changes, incidents.incidents)),
     )

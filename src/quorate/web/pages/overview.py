@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from typing import Final
 
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, Severity
 from quorate.model.shown_text import capitalized, counted, listed
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
@@ -121,6 +121,9 @@ def overview(
     is_large = len(status.nodes) > MOST_NODES or len(status.groups) > MOST_GROUPS
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
+        for copy in group.copies.nodes if group.copies is not None else ():
+            if copy.state != "offline":
+                placed.setdefault(copy.node, []).append(replace(group, state=copy.state))
     risky = stranded(summary.forecast).keys()
     explained = in_trouble(summary)
     return Overview(

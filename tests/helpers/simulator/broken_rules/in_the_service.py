@@ -205,6 +205,22 @@ class ReportsHalfTimeout(ServiceDecisions):
         super().report(dataclasses.replace(report, watchdog_s=report.watchdog_s / 2))
 
 
+class ForgetsStoppingCopies(ServiceDecisions):
+    """Broken rule: the coordinator does not count a copy any more as soon as it has told it to stop."""
+
+    @override
+    def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
+        view, real = self.view, self.view.copies
+        view.copies = {
+            group: {node: copy for node, copy in copies.items() if view.assignments[copy].record.phase == "run"}
+            for group, copies in real.items()
+        }
+        try:
+            return super()._assign(touched, busy)
+        finally:
+            view.copies = real
+
+
 class IgnoresFailedStop(ServiceDecisions):
     """Broken rule: a resource that does not stop counts as stopped."""
 

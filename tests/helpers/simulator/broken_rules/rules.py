@@ -147,6 +147,10 @@ class BrokenRule(Enum):
         "14: an owner reports that a group has stopped although a resource does not stop",
         Parts(service=service.IgnoresFailedStop),
     )
+    FORGET_STOPPING_COPIES = (
+        "14: a group starts once more while its former copies are still stopping",
+        Parts(service=service.ForgetsStoppingCopies),
+    )
     UNGUARDED = (
         "14: the writes of a coordinator are guarded by nothing, not even by its epoch",
         Parts(service=service.WritesUnguarded),

@@ -195,6 +195,17 @@ STORIES: tuple[Story, ...] = (
         catches=(BrokenRule.VOTE_WITH_OLD_DISK,),
     ),
     Story(
+        "a node with a copy is cut off, and the group changes from two copies to one owner and back",
+        replace(
+            BASE,
+            seed=41,
+            groups=1,
+            copies=((0.0, 2), (8.1, 1), (14.0, 2)),
+            faults=(Fault(8.0, "partition", (2,)), Fault(15.0, "heal")),
+        ),
+        catches=(BrokenRule.FORGET_STOPPING_COPIES,),
+    ),
+    Story(
         "all nodes lose power at the same time, and start again",
         replace(BASE, seed=19, timings=DEFAULT, faults=(Fault(8.0, "power_off_all", (), 2.0),)),
     ),

@@ -1,0 +1,175 @@
+"""Commands for groups with copies, with the decisions of a real coordinator and owners that obey at once."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+from in_memory.command_line import CommandLine
+
+from quorate.control.execution import wait
+from quorate.core.copies import working_nodes
+from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.membership import MemberRecord
+from quorate.model.resources.workload import Reason, ResourceFact
+from quorate.node.service.decisions.coordinator import Coordinator
+
+PROGRAM = ("--program", "/bin/sleep 9", "user=nobody", "--no-start")
+
+
+def settle(line: CommandLine) -> None:
+    """Let the coordinator decide and the owners obey, until nothing changes. Failed copies stay as they are."""
+    world, view = line.world, line.world.view
+
+    async def work() -> None:
+        coordinator, before = Coordinator(1, view, world.wall_time_s), 0
+        while before != (before := view.position.revision):
+            if (request := coordinator.assign(set(view.groups))[0]) is not None:
+                assert (await world.store.commit(request.guards, request.writes)).succeeded
+                await world.caught_up()
+            for now in [known.record for known in view.assignments.values() if view.owner_is_up(known.record)]:
+                fact, intent = view.fact(now), view.intents.get(now.group)
+                is_seen = fact is not None and fact.intent == (intent.revision if intent else 0)
+                if not (is_seen and fact is not None and (fact.gives_up or has_nothing_to_do(view, now))):
+                    made, _ = simulate_assignment(view, now, world.wall_time_s())
+                    if made != fact:
+                        await world.put((keys.fact_group(now.owner, now.group), made))
+
+    line.do(work())
+
+
+def shown(line: CommandLine, name: str) -> dict[str, Any]:
+    return dict(json.loads(line.run("group", "show", name, "--json")))
+
+
+def fail_copy(line: CommandLine, node: int) -> None:
+    view = line.world.view
+    copy = f"{line.world.group_id('proxy')}@{node}"
+    fact = view.facts[node, copy].record
+    failed = {own: ResourceFact(state="failed", detail="exit status 1", exhausted=True) for own in fact.resources}
+    why = Reason(code="resource_failed_for_good", subject="server")
+    line.do(line.world.put((keys.fact_group(node, copy), replace(fact, resources=failed, gives_up=why))))
+
+
+@pytest.fixture
+def proxy(line: CommandLine) -> CommandLine:
+    line.run("add", "proxy", *PROGRAM, "--copies", "all", "--address", "10.77.9.100/24")
+    line.run("group", "start", "proxy-address")  # it waits for a copy, so the order does not matter
+    line.run("group", "start", "proxy")
+    settle(line)
+    return line
+
+
+def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
+    assert [row.split()[:5] for row in proxy.run("group", "list").splitlines() if row.startswith("proxy ")] == [
+        ["proxy", "online", "online", "3", "nodes"]
+    ]
+    for listing in (("group", "list"), ("resource", "list"), ("export",), ("history", "list"), ("availability",)):
+        assert "@" not in proxy.run(*listing).replace("root@", "")
+    assert [one["state"] for one in shown(proxy, "proxy")["copies"]["nodes"]] == ["online"] * 3
+    assert shown(proxy, "proxy@node2")["owner"] == "node2"
+    assert "proxy@node2" in proxy.run("node", "show", "node2")
+    assert "proxy@node2/server" in proxy.run("resource", "show", "proxy@node2/server")
+    assert "runs" in proxy.run("explain", "resource", "proxy/server")
+
+
+def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:
+    (tmp_path / "file").write_text(text := proxy.run("export"))
+    assert "copies" in text
+    assert "needs_copy_of" in text
+    revision = proxy.world.view.position.revision
+    proxy.run("apply", str(tmp_path / "file"), "--yes")
+    assert proxy.world.view.position.revision == revision
+
+
+@pytest.mark.parametrize(
+    ("kind", "values", "why"),
+    [
+        ("ip_address", ("address=10.77.9.101", "prefix_length=24"), "except with way=routed"),
+        ("scheduled_job", ("command_line=/bin/true", "user=nobody", "schedule=daily"), "on one node only"),
+        ("file_system", ("device=/dev/disk/by-id/one", "mount_point=/srv/one"), "except with file_system=nfs"),
+    ],
+)
+def test_resource_that_must_exist_once_is_refused(
+    proxy: CommandLine, kind: str, values: tuple[str, ...], why: str
+) -> None:
+    words = ("--type", kind, *(word for value in values for word in ("--set", value)))
+    assert why in proxy.run("resource", "create", "one", "--group", "proxy", *words, status=1)
+    proxy.run("group", "create", "other")
+    proxy.run("resource", "create", "one", "--group", "other", *words)
+    assert why in proxy.run("group", "set", "other", "copies=2", status=1)
+
+
+def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None:
+    assert "no such group" in proxy.run("group", "set", "proxy-address", "needs_copy_of=proxi", status=1)
+    assert "would run only once" in proxy.run("group", "set", "proxy", "copies=1", status=1)
+    assert "circle" in proxy.run("group", "set", "proxy", "needs_copy_of=proxy", status=1)
+    assert "--force" in proxy.run("group", "stop", "proxy", status=1)
+    proxy.run("group", "rename", "proxy", "balancer")
+    assert shown(proxy, "proxy-address")["properties"]["needs_copy_of"] == ["balancer"]
+    assert "cannot have copies" in proxy.run("add", "db", "--postgresql", "--copies", "2", status=1)
+
+
+def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> None:
+    for words in (
+        ("group", "set", "proxy@node2", "priority=1"),
+        ("group", "move", "proxy@node2"),
+        ("group", "rename", "proxy@node2", "other"),
+        ("resource", "stop", "proxy@node2/server"),
+        ("resource", "set", "proxy@node2/server", "user=root"),
+    ):
+        assert "changes all copies alike" in proxy.run(*words, status=1)
+    assert "proxy@node1" in proxy.run("group", "restart", "proxy", status=1)
+    assert "proxy@node3" in proxy.run("group", "stop", "proxy@node33", status=1)
+    proxy.run("resource", "fail", "proxy@node2/server")
+    proxy.run("group", "restart", "proxy@node3")
+    asked = proxy.world.view.intent(proxy.world.group_id("proxy")).fail
+    assert sorted(resource.partition("@")[2] for resource in asked) == ["2", "3"]
+
+
+def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLine) -> None:
+    owner, view, group = shown(proxy, "proxy-address")["owner"], proxy.world.view, proxy.world.group_id("proxy")
+    fail_copy(proxy, int(owner[-1]))
+    settle(proxy)
+    assert shown(proxy, "proxy-address")["owner"] != owner
+    (warning,) = (one for one in json.loads(proxy.run("status", "--json"))["problems"] if one["code"] == "copy_missing")
+    assert "2 of 3 nodes" in warning["what"]
+    assert "exit status 1" in proxy.run("explain", "group", "proxy")
+    assert wait.group_online(group)(view) == "failed"
+    proxy.run("group", "start", f"proxy@{owner}")
+    assert wait.group_online(group)(view) == "pending"
+    settle(proxy)
+    assert (wait.group_online(group)(view), working_nodes(view, group)) == ("done", [1, 2, 3])
+
+
+def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) -> None:
+    owner = shown(proxy, "proxy-address")["owner"]
+    steps = json.loads(proxy.run("node", "drain", owner, "--dry-run", "--json"))["steps"]
+    stops = [step["group"] for step in steps if step["what"] == "stop"]
+    assert stops == ["proxy-address", f"proxy@{owner}"]
+    assert [loss["unserved"] for loss in json.loads(proxy.run("forecast", "--json"))["losses"]] == [[], [], []]
+
+
+def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLine) -> None:
+    view = proxy.world.view
+    for node in (1, 2, 3):
+        proxy.run("node", "drain", f"node{node}")
+        assert wait.node_drained(node)(view) == ("failed" if node == 3 else "pending")
+        settle(proxy)
+    assert [wait.node_drained(node)(view) for node in (1, 2, 3)] == ["done", "done", "failed"]
+    assert shown(proxy, "proxy")["copies"]["place"] == "1 of 3 nodes"
+
+
+def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(proxy: CommandLine) -> None:
+    view = proxy.world.view
+    proxy.run("group", "stop", "proxy", "--force")
+    proxy.do(proxy.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
+    proxy.run("group", "set", "proxy-address", "needs_copy_of=")
+    assert wait.group_offline(proxy.world.group_id("proxy"))(view) == "pending"
+    settle(proxy)
+    proxy.run("group", "destroy", "proxy", "--yes")
+    assert not [own for own in (*view.groups, *view.resources, *(group for _, group in view.facts)) if "@" in own]

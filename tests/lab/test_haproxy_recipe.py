@@ -1,0 +1,153 @@
+"""The recipe of docs/howto/copies.md, word for word, with Debian's HAProxy and its unit on three machines."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from real_nodes.made_labs import quorate, quorate_output, voters_up, with_systemd
+from real_nodes.under_watch import until
+
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import CLIENT_NETWORK
+from quorate.lab.scenario import ADDRESS
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
+
+PAGE = (Path(__file__).parents[2] / "docs/howto/copies.md").read_text()
+NODES = (1, 2, 3)
+LIMIT_S = 90.0
+FILE = "/etc/haproxy/haproxy.cfg"
+FRONT_END = "frontend web\n  bind :80\n  http-request return status 200 content-type text/plain string {}\n"
+
+
+def output(lab: Lab, machine: int | str, command: str) -> str:
+    return backends.run(lab.backend, lab.machine(machine), ("sh", "-c", command), limit_s=LIMIT_S, capture=True).stdout
+
+
+def answering(lab: Lab) -> int:
+    """Return the node whose HAProxy answers a client at the service address; 0 if none does."""
+    return int(output(lab, "client", f"curl -s -m 1 http://{ADDRESS}/") or 0)
+
+
+def processes(lab: Lab, *nodes: int) -> list[str]:
+    return [output(lab, node, "systemctl show --value -p MainPID haproxy").strip() for node in nodes]
+
+
+def assignment(lab: Lab, node: int) -> int:
+    return int(json.loads(quorate_output(lab, node, "group", "show", "proxy-address", "--json"))["assignment"])
+
+
+def until_whole(lab: Lab, node: int) -> None:
+    def is_whole() -> bool:
+        done = quorate(lab, node, "group", "show", "proxy", "--json")
+        return done.returncode == 0 and json.loads(done.stdout)["copies"]["working"] == 3
+
+    until("HAProxy works on all nodes", is_whole, LIMIT_S)
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Lab]:
+    with with_systemd("haproxy", 3) as made:
+        made.recipe(lambda _: None).bring_up()
+        until("all nodes vote", lambda: len(voters_up(made)) == 3, LIMIT_S)
+        for node in NODES:  # as after the installation: the unit is enabled, and runs
+            output(made, node, f"printf '{FRONT_END.format(node)}' >>{FILE}; cp {FILE} {FILE}.good")
+            output(made, node, "systemctl unmask haproxy; systemctl enable haproxy; systemctl restart haproxy")
+        gateway = CLIENT_NETWORK.address(made.machine("client").host)
+        recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
+        for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():
+            print(line, quorate_output(made, 1, *shlex.split(line)[1:]), sep="\n")
+        until("the check has passed", lambda: "node3" in quorate_output(made, 1, "check", "list"), LIMIT_S)
+        yield made
+
+
+class Move:
+    """Checks that a fault of the node with the address moves it once, and restarts HAProxy nowhere else."""
+
+    def __init__(self, lab: Lab) -> None:
+        until_whole(lab, 1)
+        until("the address answers", lambda: answering(lab) != 0, LIMIT_S)
+        self._lab, self.owner = lab, answering(lab)
+        self.others = [node for node in NODES if node != self.owner]
+        self._processes, self._number = processes(lab, *self.others), assignment(lab, self.others[0])
+
+    def has_happened(self) -> None:
+        until("another node answers", lambda: answering(self._lab) in self.others, LIMIT_S)
+        for words in (("status",), ("explain", "proxy"), ("explain", "proxy-address")):
+            print(quorate(self._lab, self.others[0], *words).stdout)
+
+    def was_the_only_one(self, assignments: int = 2) -> None:
+        """A move takes two assignments, and a failover one."""
+        until_whole(self._lab, self.others[0])
+        assert assignment(self._lab, self.others[0]) == self._number + assignments
+        assert answering(self._lab) in self.others
+        assert processes(self._lab, *self.others) == self._processes
+
+
+def test_groups_are_listed_as_the_page_shows(lab: Lab) -> None:
+    shown = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
+    listed = quorate_output(lab, 1, "group", "list").replace(f"node{answering(lab)}", "node1")
+    assert listed.split() == shown.split()
+
+
+def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:
+    owner, number = answering(lab), assignment(lab, 1)
+    before = processes(lab, owner)
+    output(lab, owner, "systemctl kill -s KILL haproxy")
+    until("HAProxy is back", lambda: processes(lab, owner) not in (before, ["0"]) and answering(lab) != 0, LIMIT_S)
+    until_whole(lab, 1)
+    assert (answering(lab), assignment(lab, 1)) == (owner, number)
+
+
+def test_broken_configuration_on_the_owner_moves_the_address_once(lab: Lab) -> None:
+    move = Move(lab)
+    output(lab, move.owner, f"echo nonsense >>{FILE}; systemctl kill -s KILL haproxy")
+    move.has_happened()
+    assert "copy_missing" in quorate(lab, 1, "status", "--json").stdout
+    output(lab, move.owner, f"cp {FILE}.good {FILE}")
+    quorate_output(lab, 1, "group", "start", f"proxy@node{move.owner}", "--wait")
+    move.was_the_only_one()
+
+
+def test_drain_moves_the_address_once_and_then_stops_haproxy(lab: Lab) -> None:
+    move = Move(lab)
+    quorate_output(lab, 1, "node", "drain", f"node{move.owner}", "--wait")
+    move.has_happened()
+    assert processes(lab, move.owner) == ["0"]
+    quorate_output(lab, 1, "node", "resume", f"node{move.owner}")
+    move.was_the_only_one()
+
+
+def test_one_copy_stops_and_restarts_without_the_others(lab: Lab) -> None:
+    move = Move(lab)
+    copy = f"proxy@node{move.owner}"
+    quorate_output(lab, 1, "group", "stop", copy, "--wait")
+    assert processes(lab, move.owner) == ["0"]
+    quorate_output(lab, 1, "group", "start", copy, "--wait")
+    before = processes(lab, move.owner)
+    quorate_output(lab, 1, "group", "restart", copy, "--wait")
+    assert processes(lab, move.owner) not in (before, ["0"])
+    move.was_the_only_one()
+
+
+def test_power_loss_moves_the_address_once(lab: Lab) -> None:
+    move = Move(lab)
+    lab.power_off(move.owner)
+    move.has_happened()
+    lab.power_on(move.owner)
+    move.was_the_only_one(assignments=1)
+
+
+def test_lost_gateway_moves_the_address_once(lab: Lab) -> None:
+    move = Move(lab)
+    address = CLIENT_NETWORK.address(lab.machine(move.owner).host)
+    chain = "add table ip t; add chain ip t c { type filter hook input priority 0; }"
+    output(lab, "client", f"nft '{chain}; add rule ip t c ip saddr {address} icmp type echo-request drop'")
+    move.has_happened()
+    output(lab, "client", "nft delete table ip t")
+    move.was_the_only_one()
