@@ -82,7 +82,7 @@ def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tm
     assert "copies" in text
     assert "needs_copy_of" in text
     revision = proxy.world.view.position.revision
-    proxy.run("apply", str(tmp_path / "file"), "--yes")
+    proxy.run("apply", "-f", str(tmp_path / "file"))
     assert proxy.world.view.position.revision == revision
 
 
@@ -90,7 +90,7 @@ def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tm
     ("kind", "values", "why"),
     [
         ("ip_address", ("address=10.77.9.101", "prefix_length=24"), "except with way=routed"),
-        ("scheduled_job", ("command_line=/bin/true", "user=nobody", "schedule=daily"), "on one node only"),
+        ("scheduled_job", ("command_line=/bin/true", "user=nobody", "schedule=0 3 * * *"), "on one node only"),
         ("file_system", ("device=/dev/disk/by-id/one", "mount_point=/srv/one"), "except with file_system=nfs"),
     ],
 )
@@ -98,20 +98,20 @@ def test_resource_that_must_exist_once_is_refused(
     proxy: CommandLine, kind: str, values: tuple[str, ...], why: str
 ) -> None:
     words = ("--type", kind, *(word for value in values for word in ("--set", value)))
-    assert why in proxy.run("resource", "create", "one", "--group", "proxy", *words, status=1)
+    assert why in proxy.run("resource", "create", "one", "--group", "proxy", *words, status=2)
     proxy.run("group", "create", "other")
     proxy.run("resource", "create", "one", "--group", "other", *words)
-    assert why in proxy.run("group", "set", "other", "copies=2", status=1)
+    assert why in proxy.run("group", "set", "other", "copies=2", status=2)
 
 
 def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None:
-    assert "no such group" in proxy.run("group", "set", "proxy-address", "needs_copy_of=proxi", status=1)
-    assert "would run only once" in proxy.run("group", "set", "proxy", "copies=1", status=1)
-    assert "circle" in proxy.run("group", "set", "proxy", "needs_copy_of=proxy", status=1)
-    assert "--force" in proxy.run("group", "stop", "proxy", status=1)
+    assert "no such group" in proxy.run("group", "set", "proxy-address", "needs_copy_of=proxi", status=2)
+    assert "would run only once" in proxy.run("group", "set", "proxy", "copies=1", status=2)
+    assert "circle" in proxy.run("group", "set", "proxy", "needs_copy_of=proxy", status=2)
+    assert "--force" in proxy.run("group", "stop", "proxy", status=2)
     proxy.run("group", "rename", "proxy", "balancer")
     assert shown(proxy, "proxy-address")["properties"]["needs_copy_of"] == ["balancer"]
-    assert "cannot have copies" in proxy.run("add", "db", "--postgresql", "--copies", "2", status=1)
+    assert "cannot have copies" in proxy.run("add", "db", "--postgresql", "--copies", "2", status=2)
 
 
 def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> None:
@@ -122,9 +122,9 @@ def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> 
         ("resource", "stop", "proxy@node2/server"),
         ("resource", "set", "proxy@node2/server", "user=root"),
     ):
-        assert "changes all copies alike" in proxy.run(*words, status=1)
-    assert "proxy@node1" in proxy.run("group", "restart", "proxy", status=1)
-    assert "proxy@node3" in proxy.run("group", "stop", "proxy@node33", status=1)
+        assert "changes all copies alike" in proxy.run(*words, status=2)
+    assert "proxy@node1" in proxy.run("group", "restart", "proxy", status=2)
+    assert "proxy@node3" in proxy.run("group", "stop", "proxy@node33", status=2)
     proxy.run("resource", "fail", "proxy@node2/server")
     proxy.run("group", "restart", "proxy@node3")
     asked = proxy.world.view.intent(proxy.world.group_id("proxy")).fail
@@ -148,7 +148,7 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
 
 def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) -> None:
     owner = shown(proxy, "proxy-address")["owner"]
-    steps = json.loads(proxy.run("node", "drain", owner, "--dry-run", "--json"))["steps"]
+    steps = json.loads(proxy.run("node", "drain", owner, "--preview", "--json"))["preview"]["steps"]
     stops = [step["group"] for step in steps if step["what"] == "stop"]
     assert stops == ["proxy-address", f"proxy@{owner}"]
     assert [loss["unserved"] for loss in json.loads(proxy.run("forecast", "--json"))["losses"]] == [[], [], []]

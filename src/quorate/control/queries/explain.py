@@ -113,7 +113,11 @@ def _group_headline(
     if any(state_of_resource(view, spec) == "unable_to_stop" for spec in view.resources_of.get(group, {}).values()):
         words = f"is stuck on {owner}:"
     came = {"hold": "it was put on hold", "run": f"it came to {owner}"}.get(assignment.phase)
-    is_told = came and assignment.cause not in {"", "created"} and (state != "offline" or assignment.cause != "moved")
+    is_told = (
+        came
+        and assignment.cause not in {"", "created", "copy_begun"}
+        and (state != "offline" or assignment.cause != "moved")
+    )
     return f"{name} {words} {cause}.", (f"{came} {found.arrival}",) if is_told else ()
 
 
