@@ -61,7 +61,7 @@ def lab() -> Iterator[Lab]:
         gateway = CLIENT_NETWORK.address(made.machine("client").host)
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
         for line in recipe.replace("192.0.2.10", ADDRESS).replace("192.0.2.1", gateway).splitlines():
-            print(line, quorate_output(made, 1, *shlex.split(line)[1:]), sep="\n")
+            quorate_output(made, 1, *shlex.split(line)[1:])
         until("the check has passed", lambda: "node3" in quorate_output(made, 1, "check", "list"), LIMIT_S)
         yield made
 
@@ -78,8 +78,7 @@ class Move:
 
     def has_happened(self) -> None:
         until("another node answers", lambda: answering(self._lab) in self.others, LIMIT_S)
-        for words in (("status",), ("explain", "proxy"), ("explain", "proxy-address")):
-            print(quorate(self._lab, self.others[0], *words).stdout)
+        assert "proxy-address runs on" in quorate_output(self._lab, self.others[0], "explain", "group", "proxy-address")
 
     def was_the_only_one(self, assignments: int = 2) -> None:
         """A move takes two assignments, and a failover one."""

@@ -14,7 +14,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "copy_does_not_run": Message(
         "group {group:GROUP} has no copy on {node}",
-        remedy="see why: quorate explain {group!q}",
+        remedy="see why: quorate explain group {group!q}",
         cause="A copy exists only while it runs, starts, stops or has failed.",
         status=404,
     ),
@@ -61,7 +61,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "copy_stays_as_it_is": Message(
         "{name:COPY} stays as it is for now: {reason:REASON}",
-        remedy="the request still holds. See what would help: quorate explain {group!q}",
+        remedy="the request still holds. See what would help: quorate explain group {group!q}",
         cause="Other groups need the copy, or it is the last one that works, or the group has enough copies.",
         status=409,
     ),
@@ -72,7 +72,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "copy_missing": Message(
         "group {group:GROUP} works on {place:PLACE}: {why:REASON}",
-        remedy="see what would help: quorate explain {name!q}",
+        remedy="see what would help: quorate explain group {name!q}",
         cause="The group is served, but has fewer copies than it should. Nodes that are down or drained do not count.",
     ),
 }
