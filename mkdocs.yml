@@ -53,6 +53,7 @@ nav:
       - howto/top.md
       - howto/move-and-maintain.md
       - howto/place-groups.md
+      - howto/checks-and-labels.md
       - howto/alerts.md
       - howto/metrics.md
       - howto/back-up.md

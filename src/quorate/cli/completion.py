@@ -19,6 +19,7 @@ LISTS: Final = {
     "NETWORK": "networks",
     "TYPE": "resource-types",
     "DEVICE": "fence",
+    "CHECK": "checks",
     "RECEIVER": "alert-receivers",
 }
 """For each kind of name in the help texts: the path after `/v1` that lists the objects."""

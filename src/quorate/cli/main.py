@@ -37,7 +37,7 @@ SECTIONS = {
 }
 """The commands that the help describes, under their headings."""
 MORE = {
-    "Set-up": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network", "interface"),
+    "Set-up": ("validate", "token", "quorum", "witness", "fence", "check", "alert", "user", "network", "interface"),
     "Configuration": ("properties", "set", "export", "diff", "apply", "import", "type", "group-set", "fault-domain"),
     "Databases": ("replica", "postgresql"),
     "What happened": ("incident", "history", "events", "availability", "operation", "support-bundle"),

@@ -23,6 +23,7 @@ from quorate.model.problems import Refused
 from quorate.model.shown_text import counted
 from quorate.schema.alerts import AlertList, AlertReceiverList
 from quorate.schema.changes import OperationList
+from quorate.schema.checks import CheckList
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.networks import PathMatrix
@@ -42,6 +43,7 @@ ANSWERS: Final[tuple[tuple[str, type[Value]], ...]] = (
     ("incidents", IncidentList),
     ("history", PastChanges),
     ("operations", OperationList),
+    ("checks", CheckList),
     ("alerts", AlertList),
     ("alert-receivers", AlertReceiverList),
 )

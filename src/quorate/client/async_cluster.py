@@ -15,6 +15,7 @@ from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.model.base import LocalValue, Value
 from quorate.model.problems import Refused, error
 from quorate.schema.changes import ChangeResponse
+from quorate.schema.checks import CheckList, CheckView
 from quorate.schema.events import Event
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.groups import MoveRequest
@@ -125,6 +126,10 @@ class AsyncCluster:
     async def nodes(self) -> tuple[NodeView, ...]:
         """Return all nodes."""
         return (await self.fetch(NodeList, "nodes")).nodes
+
+    async def checks(self) -> tuple[CheckView, ...]:
+        """Return all checks, with the verdict of each node."""
+        return (await self.fetch(CheckList, "checks")).checks
 
     async def groups(self, *, text: str = "", after: str = "", limit: int | None = None) -> tuple[GroupView, ...]:
         """Return all groups with their resources, sorted by name.

@@ -131,6 +131,7 @@ class Cluster:
 
     status = _blocking(AsyncCluster.status)
     nodes = _blocking(AsyncCluster.nodes)
+    checks = _blocking(AsyncCluster.checks)
     groups = _blocking(AsyncCluster.groups)
     group = _blocking(AsyncCluster.group)
     resources = _blocking(AsyncCluster.resources)

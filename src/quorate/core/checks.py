@@ -61,3 +61,9 @@ def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
     if found is None or (found.code == "check_awaited" and known is not None and known.record.owner == node):
         return 0
     return _RANKS[found.code]
+
+
+def groups_that_need(view: ClusterView, check: str) -> tuple[str, ...]:
+    """Return the names of the groups that need a check, sorted."""
+    specs = (known.record for known in view.stored_groups.values())
+    return tuple(sorted({one.name for one in specs if check.casefold() in map(str.casefold, one.needs_checks)}))

@@ -6,9 +6,21 @@ A check belongs to the cluster, and asks about the node: does it reach its gatew
 
 from __future__ import annotations
 
-from typing import Literal
+import ipaddress
+import re
+from typing import Final, Literal
 
-from quorate.model.base import Value
+from quorate.model.amounts import read_amount
+from quorate.model.base import LocalValue, Value
+from quorate.model.resources.health_check import HealthCheck, read_health_check
+
+RANGES: Final = {
+    "interval_ms": (100, 3_600_000),
+    "timeout_ms": (100, 600_000),
+    "failures": (1, 100),
+    "recovery_ms": (0, 86_400_000),
+}
+"""The smallest and the largest value that each number in the settings of a check can have."""
 
 VerdictState = Literal["passed", "failed", "recovering"]
 """*recovering*: the check had failed, and succeeds again, but not for long enough. Such a node keeps its groups, and
@@ -46,3 +58,49 @@ class Verdict(Value, frozen=True, kw_only=True):
     """The revision of the database that the node had seen when the check stopped passing. 0: the check has passed."""
     at_s: float = 0.0
     """The wall time at which `state` began, in seconds. People see this time, but no decision uses it."""
+
+
+class PingCheck(LocalValue):
+    """The check succeeds if an IP address answers an echo request."""
+
+    address: str
+
+
+class LinkCheck(LocalValue):
+    """The check succeeds if a network interface is up and has a carrier."""
+
+    interface: str
+
+
+class FreeCheck(LocalValue):
+    """The check succeeds if the file system of a folder has at least so much room for ordinary users."""
+
+    folder: str
+    percent: int = 0
+    size_bytes: float = 0
+
+
+Target = HealthCheck | PingCheck | LinkCheck | FreeCheck
+
+
+def read_target(text: str) -> Target | None:
+    """Return the target that a text describes. Return None if the text has a wrong form.
+
+    Right forms are those of a health check, `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%` and `free:/PATH:5GiB`.
+    A name is no target for ping, because the check would fail with the name server.
+    """
+    if not text.isprintable():
+        return None
+    if text.startswith("ping://"):
+        try:
+            return PingCheck(str(ipaddress.ip_address(text.removeprefix("ping://").strip("[]"))))
+        except ValueError:
+            return None
+    if found := re.fullmatch(r"link:([^\s/:]{1,15})", text):
+        return LinkCheck(found[1])
+    if found := re.fullmatch(r"free:(/.*):([1-9][0-9]?)%", text):
+        return FreeCheck(found[1], percent=int(found[2]))
+    if found := re.fullmatch(r"free:(/.*):([^:]+[A-Za-z])", text):
+        size_bytes = read_amount(found[2], "bytes")
+        return FreeCheck(found[1], size_bytes=size_bytes) if size_bytes else None
+    return read_health_check(text)

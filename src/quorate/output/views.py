@@ -9,6 +9,7 @@ from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import counted, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
+from quorate.output.checks import check_page, checks_page
 from quorate.output.copies import copies_section, place_of
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.fencing import fence_page, fence_table, fence_test_page
@@ -22,6 +23,7 @@ from quorate.output.status import cluster_facts, is_outdated, status_headline
 from quorate.output.times import plain_time
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
 from quorate.schema.changes import OperationList
+from quorate.schema.checks import CheckList, CheckView
 from quorate.schema.cluster import ClusterCertificateView
 from quorate.schema.events import Event
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
@@ -72,6 +74,10 @@ def page_of(value: Value) -> Page:
         case ResourceList():
             table = _resources(value.resources, with_group=True)
             return Page((Section(table=table), *rest_of_list(len(value.resources), value.total, "resource")))
+        case CheckList():
+            return checks_page(value)
+        case CheckView():
+            return check_page(value)
         case AlertReceiverList():
             return receivers_page(value)
         case AlertReceiverView():

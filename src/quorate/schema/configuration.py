@@ -11,6 +11,7 @@ from quorate.model.fencing import FenceAction
 from quorate.model.history import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
+from quorate.schema.checks import CheckSettings
 from quorate.schema.objects import AsOf, DesiredState
 
 Settings = dict[str, PropertyValue]
@@ -92,6 +93,7 @@ class Configuration(Value, frozen=True, kw_only=True):
     cluster: Settings = {}
     nodes: dict[str, Settings] = {}
     networks: dict[str, Settings] = {}
+    checks: dict[str, CheckSettings] = {}
     groups: dict[str, GroupEntry] = {}
     group_sets: dict[str, GroupSetEntry] = {}
     fence_devices: dict[str, FenceDeviceEntry] = {}

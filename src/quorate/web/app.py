@@ -20,10 +20,12 @@ from starlette.staticfiles import StaticFiles
 
 from quorate.model.history import PastChangeView
 from quorate.output.changes import change_line
+from quorate.output.checks import checks_table
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import incident_page as incident_text
 from quorate.output.render import plain_lines
 from quorate.runtime.routes import Route
+from quorate.schema.checks import CheckList
 from quorate.schema.dependencies import GroupDependencies, ImpactView
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 from quorate.schema.fencing import FenceDeviceList
@@ -53,7 +55,7 @@ from quorate.web.pages.trouble import Trouble, culprit, group_trouble, shown_log
 from quorate.web.protection import LimitedBodies, SafeHeaders, comes_from_own_page, read_form
 from quorate.web.results import Results
 from quorate.web.screen import Screen
-from quorate.web.service import NotDone, Service, or_no_changes
+from quorate.web.service import NotDone, Service, or_no_changes, or_none
 from quorate.web.setup_pages import SetupPages
 from quorate.web.signing_in import SigningIn, session_of
 from quorate.web.views import Views
@@ -285,7 +287,9 @@ class Console:
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
         summary = await self._screen.summary(session)
-        return self._screen.show("nodes.html", session, summary, "nodes", content=node_rows(summary))
+        found = await or_none(self._service.read(session, "/v1/checks", CheckList))
+        checks = checks_table(found).rows if found is not None else ()
+        return self._screen.show("nodes.html", session, summary, "nodes", content=node_rows(summary), checks=checks)
 
     async def _node(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]

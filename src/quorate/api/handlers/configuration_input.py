@@ -9,6 +9,7 @@ from quorate.api.inputs import read_fields
 from quorate.model.amounts import read_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
     AlertReceiverEntry,
     Configuration,
@@ -42,6 +43,7 @@ def read_configuration(text: str) -> tuple[Configuration, FileContent]:
         for name, entry, path in reader.maps(data.get("groups"), "groups")
     }
     sections: dict[str, Any] = {
+        "checks": reader.entries(CheckSettings, data.get("checks"), "checks"),
         "groups": groups,
         "group_sets": reader.entries(GroupSetEntry, data.get("group_sets"), "group_sets"),
         "fence_devices": {

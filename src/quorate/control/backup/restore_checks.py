@@ -13,6 +13,7 @@ from typing import Final
 
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.alert_receivers import receiver_problems
+from quorate.control.cluster.checks import check_problems
 from quorate.control.cluster.fence_devices import device_problems
 from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.registered_types import registration_problems
@@ -132,6 +133,8 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         yield from _placed(f"fence_device/{device.name}", device_problems(device))
     for receiver in wanted.receivers.values():
         yield from _placed(f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets))
+    for check in wanted.checks.values():
+        yield from _placed(f"check/{check.name}", check_problems(check))
     for count, (name, record) in enumerate(wanted.types.items(), start=1):
         yield from _placed(f"resource_type/{name}", registration_problems(record, types, count))
     for resource in list(wanted.resources.values()):

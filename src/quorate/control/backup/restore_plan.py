@@ -30,6 +30,7 @@ from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.restore import RestoreItem
 from quorate.model.base import MutableState, Value, replace
+from quorate.model.checks import CheckSpec
 from quorate.model.common_properties import CLUSTER_PROPERTIES
 from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec
@@ -98,6 +99,7 @@ def find_differences(
     found += _sets(view, wanted)
     found += _named_objects("fence_device", keys.SPEC_FENCE, view.fence_devices, wanted.fences, view.damaged)
     found += _named_objects("alert_receiver", keys.SPEC_ALERT, view.alert_receivers, wanted.receivers, view.damaged)
+    found += _named_objects("check", keys.SPEC_CHECK, view.checks, wanted.checks, view.damaged)
     found += _removed_types(view, wanted)
     own = _cluster(view, wanted, same_cluster=same_cluster)
     return [*found, own] if own.writes else found
@@ -331,17 +333,17 @@ def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUni
     ]
 
 
-N = TypeVar("N", FenceDevice, AlertReceiver)
+N = TypeVar("N", FenceDevice, AlertReceiver, CheckSpec)
 
 
 def _named_objects(
-    kind: Literal["fence_device", "alert_receiver"],
+    kind: Literal["fence_device", "alert_receiver", "check"],
     prefix: str,
     present: Mapping[str, Known[N]],
     wanted: Mapping[str, N],
     damaged: Container[str],
 ) -> list[RestoreUnit]:
-    """Return a unit for each fence device or alert receiver that differs from the backup.
+    """Return a unit for each fence device, alert receiver or check that differs from the backup.
 
     If a fence agent is just being called, this call goes on.
     """

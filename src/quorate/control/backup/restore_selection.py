@@ -27,6 +27,7 @@ from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.archive import Backup, BackupEntry
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
 from quorate.model.base import Damaged, MutableState, decode, encode, replace
+from quorate.model.checks import CheckSpec
 from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
@@ -47,6 +48,7 @@ RESTORABLE: Final = (
     keys.INTENT_GROUP,
     keys.SPEC_FENCE,
     keys.SPEC_ALERT,
+    keys.SPEC_CHECK,
     keys.SPEC_TYPE,
     keys.CHECKPOINT,
     keys.CHECKPOINT_DATA,
@@ -77,6 +79,8 @@ class BackupContents(MutableState):
     """The fence devices of the backup, by database key."""
     receivers: dict[str, AlertReceiver] = {}
     """The receivers of alerts, by database key."""
+    checks: dict[str, CheckSpec] = {}
+    """The checks, by database key."""
     types: dict[str, RegisteredType] = {}
     """The registered resource types, by name."""
     saved: dict[tuple[str, str], CheckpointState] = {}
@@ -200,6 +204,11 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         if key != keys.SPEC_ALERT + receiver.name.casefold():
             raise Damaged(key, "it is not a valid record of an alert receiver")
         wanted.receivers[key] = receiver
+    elif key.startswith(keys.SPEC_CHECK):
+        check = decode(value, CheckSpec, key)
+        if key != keys.SPEC_CHECK + check.name.casefold():
+            raise Damaged(key, "it is not a valid record of a check")
+        wanted.checks[key] = check
     elif key.startswith(keys.SPEC_TYPE):
         registered = decode(value, RegisteredType, key)
         if key != keys.SPEC_TYPE + registered.name:

@@ -15,6 +15,7 @@ from quorate.control.configuration.commands import FileCommands, FileInput
 from quorate.control.configuration.deletions import delete_unlisted
 from quorate.control.configuration.groups import (
     change_alert_receivers,
+    change_checks,
     change_fence_devices,
     change_group_dependencies,
     change_group_sets,
@@ -112,6 +113,7 @@ def _run_commands(view: ClusterView, given: FileInput, change_context: ChangeCon
     commands = FileCommands(view, given, change_context)
     _check_names(commands)
     _change_settings(commands)
+    change_checks(commands)
     change_groups(commands)
     change_resources(commands)
     change_group_sets(commands)
@@ -130,6 +132,7 @@ def _check_names(commands: FileCommands) -> None:
     sections: list[tuple[str, str, Iterable[str]]] = [
         ("group", "groups", wanted.groups),
         *(("resource", f"groups.{group}.resources", one.resources) for group, one in wanted.groups.items()),
+        ("check", "checks", wanted.checks),
         ("group set", "group_sets", wanted.group_sets),
         ("fence device", "fence_devices", wanted.fence_devices),
         ("alert receiver", "alert_receivers", wanted.alert_receivers),

@@ -20,6 +20,7 @@ from quorate.control.groups.second_copy import Copies
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue, replace
+from quorate.model.checks import CheckSpec
 from quorate.model.common_properties import PropertyClass, find_common
 from quorate.model.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused, error, quoted
@@ -29,7 +30,7 @@ from quorate.model.secret import Secret
 from quorate.runtime.threads import stop_if_abandoned
 from quorate.schema.configuration import Configuration, Settings
 
-Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver
+Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec
 MARK: Final = "managed_by"
 """The setting with the mark of the configuration file that has an object."""
 IGNORE_AGENT: Final = "--ignore-agent"

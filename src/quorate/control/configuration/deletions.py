@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 
 from quorate.control.cluster import alert_receivers as alerts
+from quorate.control.cluster import checks
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.configuration.commands import FileCommands, Spec
 from quorate.control.execution.change import Change, ChangeResult
@@ -45,6 +46,9 @@ def delete_unlisted(commands: FileCommands) -> None:
         with_resources = all(is_unlisted(one, members) for one in inside)
         key, path = keys.SPEC_GROUP + group.id, f"groups.{group.name}"
         _delete(commands, path, key, partial(groups.delete_group, with_resources=with_resources), group.id)
+    for check in [known.record for known in view.checks.values() if is_unlisted(known.record, _folded(wanted.checks))]:
+        key = keys.SPEC_CHECK + check.name.casefold()
+        _delete(commands, f"checks.{check.name}", key, checks.delete_check, check.name)
     for device in [known.record for known in view.fence_devices.values()]:
         if is_unlisted(device, _folded(wanted.fence_devices)):
             key = keys.SPEC_FENCE + device.name.casefold()

@@ -1,10 +1,11 @@
-"""Create and change the groups, group sets, fence devices and alert receivers of a configuration file."""
+"""Create and change the checks, groups, group sets, fence devices and alert receivers of a configuration file."""
 
 from __future__ import annotations
 
 from functools import partial
 
 from quorate.control.cluster import alert_receivers as alerts
+from quorate.control.cluster import checks
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.configuration.commands import MARK, FileCommands, complete
 from quorate.control.configuration.present import desired_state, fence_entry, group_entry, receiver_entry, set_entry
@@ -15,10 +16,23 @@ from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, SET
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import PropertyChange
+from quorate.schema.checks import CheckChange, NewCheck
 from quorate.schema.configuration import AlertReceiverEntry, FenceDeviceEntry, GroupEntry, GroupSetEntry
 from quorate.schema.fencing import FenceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
+
+
+def change_checks(commands: FileCommands) -> None:
+    """Bring all checks of the file into the wanted state."""
+    for name, entry in commands.given.wanted.checks.items():
+        known, path = commands.view.checks.get(name.casefold()), f"checks.{name}"
+        mark = commands.marked(path, "check", {MARK: entry.managed_by}, known.record if known is not None else None)
+        settings = checks.settings_of(entry) | {MARK: mark.get(MARK, "")}
+        if known is None:
+            commands.create(name, path, checks.create_check, NewCheck(name=name, **settings))
+        else:
+            commands.run(path, checks.change_check, name, CheckChange(**settings))
 
 
 def change_groups(commands: FileCommands) -> None:

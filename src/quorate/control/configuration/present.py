@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Protocol, TypeVar
 
 from quorate.control.cluster import alert_receivers
+from quorate.control.cluster.checks import settings_of
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import Holder, how_to_set
@@ -35,6 +36,7 @@ from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
+from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
     AlertReceiverEntry,
     Configuration,
@@ -86,7 +88,14 @@ def present_configuration(
         for spec in _sorted(view.alert_receivers.values())
         if mark is None or spec.managed_by == mark
     }
-    made = Configuration(groups=groups, group_sets=sets, fence_devices=devices, alert_receivers=receivers)
+    checks = {
+        spec.name: CheckSettings(**settings_of(spec))
+        for spec in _sorted(view.checks.values())
+        if mark is None or spec.managed_by == mark
+    }
+    made = Configuration(
+        checks=checks, groups=groups, group_sets=sets, fence_devices=devices, alert_receivers=receivers
+    )
     return _with_common_mark(made, mark) if mark is not None else _with_common_mark(_with_settings(view, made))
 
 
@@ -203,12 +212,14 @@ def _with_common_mark(made: Configuration, mark: str = "") -> Configuration:
     marks = {str(values.get("managed_by", "")) for values in settings}
     marks |= {device.managed_by for device in made.fence_devices.values()}
     marks |= {receiver.managed_by for receiver in made.alert_receivers.values()}
+    marks |= {check.managed_by for check in made.checks.values()}
     marks |= {mark} if mark else set()
     if len(marks) != 1 or "" in marks:
         return made
     return replace(
         made,
         managed_by=marks.pop(),
+        checks={name: replace(one, managed_by="") for name, one in made.checks.items()},
         groups={
             name: replace(_unmarked(group), resources={n: _unmarked(one) for n, one in group.resources.items()})
             for name, group in made.groups.items()

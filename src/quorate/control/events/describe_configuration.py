@@ -26,7 +26,7 @@ _FIELDS_WITHOUT_EVENT: Final = {
 
 Some of these fields have their own events. The others are changed by the cluster itself.
 """
-_KINDS_WITH_EVENTS: Final = {"resource", "set", "fence_device", "alert_receiver", "resource_type"}
+_KINDS_WITH_EVENTS: Final = {"resource", "set", "fence_device", "alert_receiver", "check", "resource_type"}
 """Kinds of objects whose creation and deletion are described in this module.
 
 Other modules describe those of other kinds.
@@ -95,4 +95,5 @@ def _all(view: ClusterView) -> Iterator[str]:
     yield from (keys.SPEC_SET + one for one in view.sets)
     yield from (keys.SPEC_FENCE + device for device in view.fence_devices)
     yield from (keys.SPEC_ALERT + receiver for receiver in view.alert_receivers)
+    yield from (keys.SPEC_CHECK + check for check in view.checks)
     yield from (keys.SPEC_TYPE + name for name in view.registered_types)

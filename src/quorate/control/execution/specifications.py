@@ -17,6 +17,7 @@ from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, decode, encode
+from quorate.model.checks import CheckSpec
 from quorate.model.fault_domains import FaultDomainTree
 from quorate.model.fencing import FenceDevice
 from quorate.model.history import ChangeAction, FieldChange, ObjectChange, Plain
@@ -38,6 +39,7 @@ _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
     (keys.SPEC_NETWORK, "network", NetworkSpec),
     (keys.SPEC_FENCE, "fence_device", FenceDevice),
     (keys.SPEC_ALERT, "alert_receiver", AlertReceiver),
+    (keys.SPEC_CHECK, "check", CheckSpec),
     (keys.SPEC_TYPE, "resource_type", RegisteredType),
 )
 
@@ -68,6 +70,7 @@ def known_record(view: ClusterView, key: str) -> Known[Any] | None:
         keys.SPEC_NETWORK: view.networks,
         keys.SPEC_FENCE: view.fence_devices,
         keys.SPEC_ALERT: view.alert_receivers,
+        keys.SPEC_CHECK: view.checks,
         keys.SPEC_TYPE: view.registered_types,
     }
     prefix = next((prefix for prefix in tables if key.startswith(prefix)), None)

@@ -12,7 +12,7 @@ from typing import Final
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of
 from quorate.control.execution.lookup import find_group, find_nodes, guard_group, guard_intent, named_copy, require
-from quorate.control.execution.names import name_keys, name_problems, name_taken
+from quorate.control.execution.names import name_keys, name_problems, name_taken, unknown_name
 from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.copies import needed_problems, start_copy, stop_copy
 from quorate.control.groups.maintenance import maintenance_problems
@@ -120,6 +120,10 @@ def _fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: li
 
     Return an empty result if there are problems.
     """
+    if isinstance(needed := values.get("needs_checks"), list):
+        known = [one.record.name for one in view.checks.values()]
+        unknown = (str(name) for name in needed if str(name).casefold() not in view.checks)
+        problems += [unknown_name("check", name, known, "properties.needs_checks") for name in unknown]
     nodes = values.get("preferred_owners", [])
     if isinstance(nodes, list) and all(isinstance(node, str) for node in nodes):
         found = find_nodes(view, map(str, nodes), problems, "properties.preferred_owners")

@@ -64,7 +64,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     ):
         return []
     found = objection(placement_state, spec, known.record.owner)
-    if found is None or found.code not in BY_OTHERS:
+    if found is None or found.code not in BY_OTHERS | {"label_missing"}:
         return []
     reason = in_words(view, found)
     return [warning("rule_broken", where=f"group.{spec.name}", group=spec.name, reason=reason)]

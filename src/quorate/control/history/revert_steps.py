@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar, TypeVarTuple, cast
 
 from quorate.control.cluster import alert_receivers as alerts
-from quorate.control.cluster import fault_domains, networks, quorum, registered_types
+from quorate.control.cluster import checks, fault_domains, networks, quorum, registered_types
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
@@ -32,6 +32,7 @@ from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import LocalValue, Value, replace
+from quorate.model.checks import CheckSpec
 from quorate.model.common_properties import (
     CLUSTER_PROPERTIES,
     GROUP_PROPERTIES,
@@ -54,6 +55,7 @@ from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSp
 from quorate.model.topology import NetworkSpec
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import NewName, PropertyChange
+from quorate.schema.checks import CheckChange, NewCheck
 from quorate.schema.fencing import FenceChange, NewFenceDevice
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import NewGroup
@@ -82,6 +84,8 @@ def find_steps(target: WantedState) -> Iterator[Step]:
     to_delete = [key for key, value in target.wanted.items() if value is None and known_record(view, key) is not None]
     back = [key for key, value in target.wanted.items() if value is not None and known_record(view, key) is None]
     present = [key for key, value in target.wanted.items() if value is not None and key not in back]
+    unused_checks = [key for key in to_delete if key.startswith(keys.SPEC_CHECK)]  # groups may still need them
+    to_delete = [key for key in to_delete if key not in unused_checks]
     for key in reversed(_ordered(to_delete, lambda key: known_record(view, key).record)):  # type: ignore[union-attr]
         yield from _delete_object(view, key)
     for key in _ordered(back, lambda key: record_of(key, target.wanted[key] or {})):
@@ -90,6 +94,8 @@ def find_steps(target: WantedState) -> Iterator[Step]:
         known = known_record(view, key)
         assert known is not None
         yield from _change_object(target, known.record, record_of(key, target.wanted[key] or {}))
+    for key in unused_checks:
+        yield _step(checks.delete_check, key.removeprefix(keys.SPEC_CHECK))
 
 
 def _step(
@@ -173,6 +179,8 @@ def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
             yield _step(_device, record)
         case AlertReceiver():
             yield _step(_receiver, record)
+        case CheckSpec():
+            yield _step(checks.create_check, NewCheck(name=record.name, **checks.settings_of(record)))
         case RegisteredType():
             yield _step(registered_types.register_type, record.name, TypeCode(code=record.code))
         case _:
@@ -263,6 +271,8 @@ def _change_object(target: WantedState, now: Value, wanted: Value) -> Iterator[S
                     **{name: getattr(wanted, name) for name in alerts.SETTINGS},
                 ),
             )
+        case CheckSpec(), CheckSpec():
+            yield _step(checks.change_check, now.name, CheckChange(**checks.settings_of(wanted)))
         case RegisteredType(), RegisteredType():
             yield _step(registered_types.register_type, now.name, TypeCode(code=wanted.code))
         case FaultDomainTree(), FaultDomainTree():

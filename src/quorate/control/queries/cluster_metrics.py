@@ -15,6 +15,7 @@ from quorate.control.execution.group_state import assignment_of, state_of, state
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import SILENT_S
+from quorate.core.checks import verdict_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import working_nodes
 from quorate.core.explain.replicas import describe_replicas
@@ -51,6 +52,7 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
     yield _availability(view, context.wall_time_s(), has_lease=has_lease)
     if has_lease:
         yield from _replica_metrics(view)
+        yield _checks(view)
     if has_lease or view.suspended_nodes:
         yield from _states(context, None if has_lease else view.suspended_nodes)
 
@@ -106,6 +108,19 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
             assignment = assignment_of(view, group)
             is_suspended = assignment is not None and assignment.owner in view.lapsed_nodes
             found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
+    return found
+
+
+def _checks(view: ClusterView) -> Metric:
+    found = GaugeMetricFamily(
+        "quorate_cluster_check_passed",
+        "1 if the node passes the check, 0 if it has failed or is recovering. There is no value without a verdict.",
+        labels=("check", "node"),
+    )
+    for name, check in view.checks.items():
+        for node, spec in view.nodes.items():
+            if (known := verdict_of(view, name, node)) is not None:
+                found.add_metric((check.record.name, spec.record.name), known.record.state == "passed")
     return found
 
 

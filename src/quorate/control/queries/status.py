@@ -6,6 +6,7 @@ import shlex
 from functools import partial
 
 from quorate.control.cluster.certificate import certificate_problems
+from quorate.control.cluster.checks import failing_checks
 from quorate.control.cluster.replace_keys import key_problems
 from quorate.control.cluster.users import user_problems
 from quorate.control.execution.read_context import ReadContext, as_of, not_formed
@@ -185,6 +186,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += fence_problems(view)
     found += stop_problems(view)
     found += version_problems(view)
+    found += failing_checks(view)
     outages = outage_problems(view, groups, context.wall_time_s())
     found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())

@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 
+from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
@@ -529,6 +530,8 @@ def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assign
         if rank and node != owner and reason is not None and reason.code == "by_number":
             reason = failures.get(node, reason)  # such a node is not equally good for people, nor for a failover
         words = [in_words(view, reason)] if reason is not None else []
+        if rank and (failing := check_obstacle(view, group, node)) is not None and failing != reason:
+            words.append(in_words(view, failing))
         versions = view.types[node].record.versions if node in view.types else {}
         words += [f"has version {versions[name]} of the resource type {name}" for name in differing if name in versions]
         found.append(NodeRank(node, node_name(view, node), node == owner, rank, "; ".join(words), reason))

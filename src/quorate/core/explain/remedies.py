@@ -127,6 +127,8 @@ def _steps_on_node(placement_state: PlacementState, group: GroupSpec, asked: Dem
     if remaining_obstacle.code in {"unit_missing", "type_missing"}:
         kind = "systemd unit" if remaining_obstacle.code == "unit_missing" else "resource type"
         return [*steps, f"install the {kind} {remaining_obstacle.subject} on {with_kind(name)}"]
+    if remaining_obstacle.code == "label_missing":
+        return [*steps, f"add {remaining_obstacle.subject} to the labels of {with_kind(name)}"]
     if remaining_obstacle.code == "no_replica":
         more = f"quorate resource set {full_name(group.name, remaining_obstacle.subject)!r} --standbys NUMBER"
         return [*steps, f"let more nodes have a replica, also {with_kind(name)}: {more}"]

@@ -30,7 +30,9 @@ class RestoreItem(Value, frozen=True, kw_only=True):
     """One object that a restore changes."""
 
     action: Literal["added", "changed", "removed"]
-    kind: Literal["cluster", "network", "group", "resource", "set", "fence_device", "alert_receiver", "resource_type"]
+    kind: Literal[
+        "cluster", "network", "group", "resource", "set", "fence_device", "alert_receiver", "check", "resource_type"
+    ]
     name: str
     detail: str = ""
     """The names of the fields that change."""

@@ -9,6 +9,7 @@ from quorate.model.messages import (
     access,
     alerts,
     backup,
+    checks,
     cluster,
     command_line,
     configuration,
@@ -37,6 +38,7 @@ from quorate.model.messages.message import Message, Messages, filled
 AREAS: Final[dict[str, Messages]] = {
     "access": access.PROBLEMS,
     "alerts": alerts.PROBLEMS,
+    "checks and labels": checks.PROBLEMS,
     "backup": backup.PROBLEMS,
     "cluster": cluster.PROBLEMS,
     "command line": command_line.PROBLEMS,

@@ -41,6 +41,9 @@ EVENTS: Final[Messages] = {
     ),
     "alert_receiver_created": Message("alert receiver {name} was created", cause=BY_HAND),
     "alert_receiver_deleted": Message("alert receiver {name} was deleted", cause=BY_HAND),
+    "check_changed": Message("check {name} was changed: {fields:PROPERTIES}", cause=BY_HAND),
+    "check_created": Message("check {name} was created", cause=BY_HAND),
+    "check_deleted": Message("check {name} was deleted", cause=BY_HAND),
     "fault_domains_changed": Message("the fault domains were changed", cause=BY_HAND),
     "fence_device_changed": Message(
         "fence device {name} was changed: {fields:PROPERTIES}",

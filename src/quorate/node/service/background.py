@@ -32,6 +32,7 @@ from quorate.node.tasks.alerts import AlertTask
 from quorate.node.tasks.availability import AvailabilityTask
 from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.checkpoints import CheckpointTask
+from quorate.node.tasks.checks import CheckTask
 from quorate.node.tasks.cluster_certificate import ClusterCertificateTask
 from quorate.node.tasks.compaction import CompactionTask
 from quorate.node.tasks.disk_space import DiskSpaceTask
@@ -84,6 +85,7 @@ class BackgroundTasks:
         self.evictions = EvictionTask(context)
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
+        self.checks = CheckTask(context)
         self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
         self.leftovers: LeftoverTask = LeftoverTask(
             context, lambda resource, may_stop: hosts.search(resource, may_stop=may_stop), self.types.wake.repeat
@@ -152,6 +154,8 @@ class BackgroundTasks:
             task.wake.changed(batch)
         with contained("networks"):
             self.networks.changed(batch)
+        with contained("checks"):
+            self.checks.changed(batch)
         with contained("incidents"):
             self.incidents.changed(changed)
         with contained("availability"):
@@ -167,6 +171,7 @@ class BackgroundTasks:
             "fencing": self.fencing.run,
             "checkpoints": self.checkpoints.run,
             "unit control": self.units.run,
+            "checks": self.checks.run,
             "leftovers": self.leftovers.run,
             "member age": self.member_age.run,
             "member health": self.member_health.run,

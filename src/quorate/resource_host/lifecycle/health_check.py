@@ -7,8 +7,6 @@ The check runs beside the resource type, so it never waits for calls of the type
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import os
 from collections.abc import Callable
 from functools import partial
 from typing import Final, assert_never
@@ -16,12 +14,11 @@ from typing import Final, assert_never
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.clock import paused_s, running_time_s
+from quorate.runtime.service_checks import connect_to, failure_reason, request_from
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
 
-FIRST_ERROR: Final = 400
-"""The lowest status of an HTTP answer that counts as a failure."""
 STARTING_INTERVAL_S: Final = 1.0
 """The longest pause between two tries while the resource starts, so that the end of the start is noticed soon."""
 NEW_PROBLEMS: Final = (5, 60.0)
@@ -98,19 +95,11 @@ async def try_health_check(spec: Open, processes: Processes) -> str:
             await _check(spec, processes)
     except TimeoutError:
         return f"no answer within {spec.health_check_timeout_ms} ms"
+    except HealthCheckFailed as failed:
+        return readable(str(failed))
     except Exception as cause:  # noqa: BLE001 - otherwise an unexpected error would end the checks unnoticed
-        return readable(_reason(cause))
+        return readable(failure_reason(cause))
     return ""
-
-
-def _reason(error: BaseException) -> str:
-    """Return why a check has failed. Libraries hide the error of the system, which says the most, behind their own."""
-    cause: BaseException | None = error
-    while cause is not None and not isinstance(cause, HealthCheckFailed):
-        if isinstance(cause, OSError) and type(cause).__module__ == "builtins" and cause.errno:
-            return os.strerror(cause.errno).lower()
-        cause = cause.exceptions[0] if isinstance(cause, BaseExceptionGroup) else cause.__cause__ or cause.__context__
-    return str(error) or repr(error)
 
 
 async def _check(spec: Open, processes: Processes) -> None:
@@ -118,25 +107,14 @@ async def _check(spec: Open, processes: Processes) -> None:
         case None:
             raise HealthCheckFailed("the check has a wrong form")
         case HttpCheck(url):
-            await _request(url, 2 * spec.health_check_timeout_ms / 1000)  # the caller's limit comes first
+            if problem := await request_from(url, 2 * spec.health_check_timeout_ms / 1000):  # our limit comes first
+                raise HealthCheckFailed(problem)
         case TcpCheck(host, port):
-            _, writer = await asyncio.open_connection(host, port)
-            writer.close()
+            await connect_to(host, port)
         case CommandCheck(arguments):
             await _run(Program(arguments=arguments, user=spec.health_check_user, uses_cluster=False), spec, processes)
         case _ as unreachable:
             assert_never(unreachable)
-
-
-async def _request(url: str, limit_s: float) -> None:
-    from quorate.runtime.http_clients import HttpClient  # most resource hosts need no HTTP client
-    from quorate.runtime.http_requests import HttpRequest
-
-    # The check asks if the service works, not who answers. So certificates do not matter, and the body is not read.
-    async with contextlib.aclosing(HttpClient(tls=False)) as client:
-        status = (await client.send(HttpRequest("GET", url, limit_s=limit_s, most_bytes=0, cuts=True))).status
-    if status >= FIRST_ERROR:
-        raise HealthCheckFailed(f"HTTP status {status}")
 
 
 async def _run(program: Program, spec: Open, processes: Processes) -> None:

@@ -1,0 +1,39 @@
+"""Ask an IP address for an echo (RFC 792 and RFC 4443), without starting a program for every question."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import socket
+import struct
+from typing import Final
+
+REPEAT_S: Final = 0.5
+"""The time after which a request is sent again, so that one lost packet is not a failure."""
+
+
+async def ping(address: str) -> None:
+    """Return when the address has answered. The caller limits the time. Raises OSError."""
+    family, *_, target = socket.getaddrinfo(address, 0, flags=socket.AI_NUMERICHOST)[0]
+    protocol, request, reply = (
+        (socket.IPPROTO_ICMP, 8, 0) if family == socket.AF_INET else (socket.IPPROTO_ICMPV6, 128, 129)
+    )
+    body = os.urandom(20)  # identifier, sequence number and data
+    total = sum(struct.unpack("!10H", body), request << 8)
+    packet = struct.pack("!BBH", request, 0, -total % 0xFFFF) + body
+    try:
+        own = socket.socket(family, socket.SOCK_RAW, protocol)
+    except PermissionError:
+        own = socket.socket(family, socket.SOCK_DGRAM, protocol)  # net.ipv4.ping_group_range may allow this
+    with own:
+        own.setblocking(False)
+        own.connect(target)
+        while True:
+            own.send(packet)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(REPEAT_S):
+                    while True:
+                        answer = (await asyncio.get_running_loop().sock_recv(own, 256))[-len(packet) :]
+                        if answer[0] == reply and answer.endswith(body[2:]):
+                            return

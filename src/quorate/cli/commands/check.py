@@ -1,0 +1,141 @@
+"""The commands `quorate check`, for what every node tests about itself."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import click
+
+from quorate.cli.noun import Noun
+from quorate.cli.session import Session, changes, reads
+
+
+@click.group(cls=Noun)
+def check() -> None:
+    """Move groups away from nodes that have lost their gateway, a link or their free space.
+
+    Every node runs every check. A group with the check in needs_checks leaves a node on which it fails, if another node
+    passes it. A check never stops a group.
+    """
+
+
+def _milliseconds(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
+    from quorate.model.amounts import read_amount
+
+    if text is None:
+        return None
+    if (found := read_amount(text, "ms", bare="s")) is None:
+        raise click.BadParameter("give a time, such as 500ms, 2s or 1min", context, parameter)
+    return round(found)
+
+
+def _settings(function: Callable[..., None]) -> Callable[..., None]:
+    """Add the options for everything that can also be changed later."""
+    times = {
+        (
+            "--recovery",
+            "recovery_ms",
+        ): "Time without a failure after which a failed check has passed again. Default: 1min.",
+        ("--time-limit", "timeout_ms"): "Time limit of one try. Default: 2s.",
+        ("--interval", "interval_ms"): "Time from one try to the next. Default: 2s.",
+    }
+    for option in (
+        click.option("--description", metavar="TEXT", help="A comment about the check."),
+        click.option(
+            "--failures", type=int, metavar="N", help="Failed tries in a row that fail the check. Default: 3."
+        ),
+        *(click.option(*n, metavar="TIME", callback=_milliseconds, help=h) for n, h in times.items()),
+        click.option("--user", metavar="USER", help="User of the operating system who runs the commands of the check."),
+    ):
+        function = option(function)
+    return function
+
+
+@check.command()
+@click.argument("name")
+@click.argument("targets", metavar="TARGET...", nargs=-1, required=True)
+@_settings
+@changes
+def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: ANN401 - click has checked them
+    r"""Create a check. One target that succeeds is enough.
+
+    \b
+    Targets:
+      ping://ADDRESS          the address answers
+      link:INTERFACE          the interface has a link
+      free:/PATH:10%          so much space is free; or a size, such as 5GiB
+      tcp://ADDRESS:PORT      a connection is accepted
+      http://ADDRESS/PATH     the status is below 400; also https
+      command:/PATH WORDS     the exit status is 0; needs --user
+
+    \b
+    Examples:
+      quorate check create gateway ping://192.0.2.1 ping://192.0.2.2
+      quorate check create storage command:/usr/local/bin/san-ok --user nobody
+    """
+    from quorate.schema.checks import NewCheck
+
+    request = NewCheck(name=name, **{own: value for own, value in settings.items() if value is not None})
+    done = f"created; use it: quorate group set GROUP needs_checks={name}"
+    session.finish(session.change("POST", "checks", body=request), done)
+
+
+@check.command("set")
+@click.argument("name", metavar="CHECK")
+@click.argument("targets", metavar="[TARGET...]", nargs=-1)
+@_settings
+@changes
+def change(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same
+    r"""Change a check. New targets replace all previous ones.
+
+    \b
+    Example:
+      quorate check set gateway --interval 1s --failures 5
+    """
+    from quorate.schema.checks import CheckChange
+
+    request = CheckChange(targets=targets or None, **settings)
+    session.finish(session.change("PATCH", "checks", name, body=request), "changed")
+
+
+@check.command()
+@click.argument("name", metavar="CHECK")
+@changes
+def delete(session: Session, name: str) -> None:
+    r"""Delete a check that no group needs.
+
+    \b
+    Example:
+      quorate check delete gateway
+    """
+    session.finish(session.change("DELETE", "checks", name), "deleted")
+
+
+@check.command("list")
+@reads
+def list_checks(session: Session) -> None:
+    r"""List the checks, and the nodes on which they pass or fail.
+
+    \b
+    Example:
+      quorate check list
+    """
+    from quorate.schema.checks import CheckList
+
+    session.show(session.fetch(CheckList, "checks"))
+
+
+@check.command()
+@click.argument("name", metavar="CHECK")
+@reads
+def show(session: Session, name: str) -> None:
+    r"""Show the settings of a check, and the verdict of each node.
+
+    \b
+    Example:
+      quorate check show gateway
+    """
+    from quorate.schema.checks import CheckView
+
+    session.show(session.fetch(CheckView, "checks", name))

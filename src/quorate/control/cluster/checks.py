@@ -1,0 +1,144 @@
+"""Commands that create, change, delete and show the checks that every node runs (decision 0252)."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.context import Context
+from quorate.control.execution.names import name_problems, name_taken, unknown_name
+from quorate.control.execution.read_context import as_of, utc_text
+from quorate.core.checks import groups_that_need, verdict_of
+from quorate.core.cluster_view import ClusterView
+from quorate.core.reasons import node_name
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.checks import RANGES, CheckSpec, read_target
+from quorate.model.problems import Problem, Refused, error, quoted, warning
+from quorate.model.records import guard
+from quorate.model.resources.health_check import CommandCheck
+from quorate.schema.checks import CheckChange, CheckList, CheckSettings, CheckView, NewCheck, VerdictView
+
+MOST_CHECKS: Final = 64
+MOST_TARGETS: Final = 16
+MOST_CHARACTERS: Final = 1000
+
+
+def settings_of(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
+    """Return the settings that a record or a request has, by name."""
+    return {name: value for name in CheckSettings.__struct_fields__ if (value := getattr(check, name)) is not None}
+
+
+def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Change[ChangeResult]:
+    """Create a check. Every node begins to run it, but it moves only groups that name it in `needs_checks`."""
+    spec = CheckSpec(name=request.name, **settings_of(request))
+    problems = check_problems(spec)
+    if spec.name.casefold() in view.checks:
+        problems.append(name_taken("check", spec.name, "name"))
+    elif len(view.checks) >= MOST_CHECKS:
+        problems.append(error("too_many_checks", where="name", most=MOST_CHECKS))
+    if problems:
+        raise Refused(problems)
+    key = keys.SPEC_CHECK + spec.name.casefold()
+    change = Change((guard(key, None),), (put(key, spec),), ChangeResult(id=spec.name, name=spec.name))
+    return audited(change, change_context, "create", "check")
+
+
+def check_problems(spec: CheckSpec) -> list[Problem]:
+    """Return what is wrong with the name and the settings of a check."""
+    found = name_problems(spec.name, "name")
+    if " " in spec.name:
+        found = [error("check_name_form", where="name", name=quoted(spec.name))]
+    if not 0 < len(spec.targets) <= MOST_TARGETS:
+        found.append(error("check_target_count", where="targets", most=MOST_TARGETS))
+    targets = {
+        text: read_target(text) if len(text) <= MOST_CHARACTERS else None for text in spec.targets[:MOST_TARGETS]
+    }
+    found += [
+        error("check_target_form", where="targets", target=quoted(text)) for text, one in targets.items() if not one
+    ]
+    if not spec.user and any(isinstance(one, CommandCheck) for one in targets.values()):
+        found.append(error("check_command_user", where="user"))
+    found += [
+        error("check_number_range", where=name, setting=name, least=least, most=most)
+        for name, (least, most) in RANGES.items()
+        if not least <= getattr(spec, name) <= most
+    ]
+    texts = {"user": spec.user, "description": spec.description, "managed_by": spec.managed_by}
+    return found + [
+        error("check_text_form", where=name, setting=name, most=MOST_CHARACTERS)
+        for name, text in texts.items()
+        if len(text) > MOST_CHARACTERS or not text.isprintable()
+    ]
+
+
+def change_check(
+    view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
+) -> Change[ChangeResult]:
+    """Change the settings of a check. Every node then forgets its verdict, but keeps its groups."""
+    spec = find_check(view, name)
+    changed = replace(spec, **settings_of(request))
+    if problems := check_problems(changed):
+        raise Refused(problems)
+    answer = ChangeResult(id=spec.name, name=spec.name, changed=changed != spec)
+    if changed == spec:
+        return no_change(answer)
+    key = keys.SPEC_CHECK + name.casefold()
+    change = Change((guard(key, view.checks[name.casefold()]),), (put(key, changed),), answer)
+    return audited(change, change_context, "set", "check")
+
+
+def delete_check(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+    """Delete a check that no group needs."""
+    spec, key = find_check(view, name), keys.SPEC_CHECK + name.casefold()
+    if groups := groups_that_need(view, name):
+        raise Refused(
+            [error("check_in_use", where="check", check=spec.name, groups=", ".join(groups), group=groups[0])]
+        )
+    answer = ChangeResult(id=spec.name, name=spec.name)
+    change = Change((guard(key, view.checks[name.casefold()]),), (delete(key),), answer)
+    return audited(change, change_context, "delete", "check")
+
+
+def find_check(view: ClusterView, name: str) -> CheckSpec:
+    """Return the check with this name. Raises Refused if there is none."""
+    known = view.checks.get(name.casefold())
+    if known is None:
+        raise Refused([unknown_name("check", name, (one.record.name for one in view.checks.values()), "check")])
+    return known.record
+
+
+def list_checks(context: Context) -> CheckList:
+    """Return all checks, with the verdict of each node."""
+    return CheckList(
+        as_of=as_of(context), checks=tuple(show_check(context, name) for name in sorted(context.view.checks))
+    )
+
+
+def show_check(context: Context, name: str) -> CheckView:
+    """Return one check, with the verdict of each node. Raises Refused if there is none with this name."""
+    view, spec = context.view, find_check(context.view, name)
+    nodes = tuple(_verdict(view, name, node) for node in sorted(view.nodes))
+    return CheckView(name=spec.name, groups=groups_that_need(view, name), nodes=nodes, **settings_of(spec))
+
+
+def _verdict(view: ClusterView, check: str, node: int) -> VerdictView:
+    known, name = verdict_of(view, check, node), node_name(view, node)
+    if known is None:
+        return VerdictView(node=name, state="unknown")
+    return VerdictView(
+        node=name, state=known.record.state, since=utc_text(known.record.at_s), problem=known.record.problem
+    )
+
+
+def failing_checks(view: ClusterView) -> list[Problem]:
+    """Return one warning for each check that has failed on some nodes, and has not passed there since."""
+    found = []
+    for name, known in sorted(view.checks.items()):
+        verdicts = (_verdict(view, name, node) for node in sorted(view.nodes))
+        if bad := [one for one in verdicts if one.state in {"failed", "recovering"}]:
+            failed, check = [one for one in bad if one.state == "failed"], known.record.name
+            nodes = ", ".join(one.node for one in failed or bad)
+            why = failed[0].problem if failed else "it succeeds again, but not for long enough"
+            found.append(warning("check_fails", where=f"check.{check}", check=check, nodes=nodes, why=why))
+    return found

@@ -1,0 +1,115 @@
+"""Try the targets of a check on this node. A target that hangs or cannot be tried has failed."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import pwd
+from functools import partial
+from typing import Final, assert_never
+
+from quorate.adapters.kernel.interfaces import RouteSocket
+from quorate.adapters.kernel.ping import ping
+from quorate.files.path_rights import RUN_REMEDY, command_problem
+from quorate.model.amounts import amount_text, size_text
+from quorate.model.checks import CheckSpec, FreeCheck, LinkCheck, PingCheck, read_target
+from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
+from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.service_checks import connect_to, failure_reason, request_from
+from quorate.runtime.tasks import start_task
+
+MOST_CHARACTERS: Final = 300
+PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+class CheckTargets:
+    """Tries the targets of one check."""
+
+    def __init__(self, spec: CheckSpec) -> None:
+        self._spec = spec
+        self._limit_s = spec.timeout_ms / 1000
+        # A call on a dead mount cannot be ended. It keeps its thread, and no further call begins.
+        self._threads = {text: DiskWork(text, 2 * self._limit_s) for text in spec.targets}
+
+    async def try_once(self) -> str:
+        """Try all targets at the same time. Return an empty text as soon as one succeeds, otherwise their errors."""
+        tasks = [start_task(self._problem(text), f"check {self._spec.name}") for text in self._spec.targets]
+        try:
+            for done in asyncio.as_completed(tasks):
+                if not await done:
+                    return ""
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+        text = "; ".join(f"{target}: {task.result()}" for target, task in zip(self._spec.targets, tasks, strict=True))
+        return "".join(one if one.isprintable() else " " for one in text[:MOST_CHARACTERS])
+
+    async def _problem(self, text: str) -> str:
+        try:
+            async with asyncio.timeout(self._limit_s):
+                return await self._try(text)
+        except (TimeoutError, DiskNotResponding):
+            return f"no answer within {amount_text(self._spec.timeout_ms, 'ms')}"
+        except Exception as cause:  # noqa: BLE001 - otherwise the last verdict would stay for ever
+            return failure_reason(cause)
+
+    async def _try(self, text: str) -> str:
+        match target := read_target(text):
+            case None:
+                return "it has a wrong form"
+            case HttpCheck(url):
+                return await request_from(url, 2 * self._limit_s)
+            case TcpCheck(host, port):
+                await connect_to(host, port)
+            case PingCheck(address):
+                await ping(address)
+            case LinkCheck(interface):
+                return _link_problem(interface)
+            case FreeCheck():
+                return await self._threads[text].run(partial(_space_problem, target))
+            case CommandCheck(arguments):
+                return await self._threads[text].run(
+                    partial(_command_problem, arguments, self._spec.user, self._limit_s)
+                )
+            case _ as unreachable:
+                assert_never(unreachable)
+        return ""
+
+
+def _link_problem(name: str) -> str:
+    with contextlib.closing(RouteSocket()) as interfaces:
+        link = next((one for one in interfaces.links() if one.name == name), None)
+    return "there is no such interface" if link is None else "" if link.has_link else "the interface has no link"
+
+
+def _space_problem(target: FreeCheck) -> str:
+    disk = os.statvfs(target.folder)
+    free, used = disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree) * disk.f_frsize
+    percent = 100 * free // max(free + used, 1)
+    is_enough = free >= target.size_bytes and percent >= target.percent
+    return "" if is_enough else f"only {size_text(free)} ({percent} %) are free"
+
+
+def _command_problem(arguments: tuple[str, ...], user: str, limit_s: float) -> str:
+    try:
+        account = pwd.getpwnam(user)
+    except KeyError:
+        return f"this node has no user {user}"
+    if account.pw_uid == 0 and (reason := command_problem(arguments)):
+        return f"it must not run as root, because {reason}; {RUN_REMEDY}"
+    ended = ChildProgram(
+        arguments,
+        limit_s=limit_s,
+        most_bytes=MOST_CHARACTERS,
+        keeps_end=True,
+        errors="in output",
+        environment={"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": account.pw_dir, "USER": user},
+        folder="/",
+        user=(account.pw_uid, account.pw_gid) if os.geteuid() == 0 else None,
+        must_die=True,
+    ).run_blocking()
+    last = ended.output.decode(errors="replace").strip().rpartition("\n")[2]
+    return "" if ended.status == 0 else f"it {ended.words}" + (f": {last}" if last else "")

@@ -1,0 +1,85 @@
+"""Run every check on this node again and again, and report the verdicts (decision 0252)."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Final
+
+from quorate.core.authority.authority_view import Known
+from quorate.core.verdicts import CheckJudge
+from quorate.model import keys
+from quorate.model.base import encode
+from quorate.model.checks import CheckSpec, Verdict
+from quorate.model.records import Delete, Put, Unchanged, WatchBatch, guard
+from quorate.node.context import NodeContext
+from quorate.node.log import log
+from quorate.node.tasks.check_targets import CheckTargets
+from quorate.node.tasks.reports import Wake
+from quorate.ports.store import StoreError
+
+CLEAN_UP_S: Final = 60.0
+"""The longest pause before this node tries again to delete its verdicts about deleted checks."""
+
+
+class CheckTask:
+    """Owns one task for each check, while this node is up."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._context = context
+        self._wake = Wake((keys.SPEC_CHECK, keys.MEMBER), CLEAN_UP_S)
+        self._judges: dict[CheckJudge, asyncio.Event] = {}
+        """The checks that run, each with the event that ends its pause."""
+
+    def changed(self, batch: WatchBatch | None) -> None:
+        """Handle a change of the database. `batch` is None if everything may have changed."""
+        self._wake.changed(batch)
+        for judge, asked in self._judges.items():
+            if judge.is_asked():
+                asked.set()
+
+    async def run(self) -> None:
+        """Start and end the task of each check when the checks change. Never returns."""
+        view, node = self._context.view, self._context.node
+        running: dict[tuple[str, int, str], asyncio.Task[None]] = {}
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                incarnation = view.authority.members[node].record.incarnation if self._context.is_up() else ""
+                wanted = {(name, one.revision, incarnation): one for name, one in view.checks.items() if incarnation}
+                for gone in running.keys() - wanted.keys():
+                    running.pop(gone).cancel()
+                for new in wanted.keys() - running.keys():
+                    running[new] = tasks.create_task(self._repeat(wanted[new], incarnation))
+                for name in [name for name, of in view.verdicts.items() if node in of and name not in view.checks]:
+                    await self._write(name, None, None)
+                await self._wake.wait()
+
+    async def _repeat(self, known: Known[CheckSpec], incarnation: str) -> None:
+        context, spec, loop = self._context, known.record, asyncio.get_running_loop()
+        judge, targets = CheckJudge(context.view, spec, context.node, incarnation), CheckTargets(spec)
+        asked = self._judges[judge] = asyncio.Event()
+        try:
+            while True:
+                next_s = loop.time() + spec.interval_ms / 1000
+                judge.begin_try()
+                asked.clear()
+                judge.end_try(await targets.try_once(), loop.time(), context.wall_time_s())
+                if (verdict := judge.news()) is not None:
+                    await self._write(spec.name, known, verdict)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout_at(next_s):
+                        await asked.wait()
+        finally:
+            del self._judges[judge]
+
+    async def _write(self, name: str, spec: Known[CheckSpec] | None, verdict: Verdict | None) -> None:
+        """Write a verdict, or delete it. If that fails, the verdict is still news after the next try."""
+        node, own = self._context.node, name.casefold()
+        member, key = self._context.view.authority.members.get(node), keys.fact_check(node, own)
+        if member is None:
+            return
+        guards = (Unchanged(keys.member(node), member.revision), guard(keys.SPEC_CHECK + own, spec))
+        try:
+            await self._context.store.commit(guards, [Delete(key) if verdict is None else Put(key, encode(verdict))])
+        except StoreError as problem:
+            log.warning("checks", detail=f"the verdict of check {name} waits: {problem}")

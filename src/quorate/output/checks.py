@@ -1,0 +1,46 @@
+"""Turns checks and their verdicts into pages."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from quorate.model.amounts import amount_text
+from quorate.model.shown_text import counted
+from quorate.output.page import Page, Section, Table
+from quorate.output.times import plain_time
+from quorate.schema.checks import CheckList, CheckView
+
+MOST_NAMES: Final = 5
+"""More nodes with the same verdict are only counted."""
+
+
+def checks_table(found: CheckList) -> Table:
+    """Return one row for each check and state, with the nodes that are in this state and the error of the first."""
+    rows = []
+    for check in found.checks:
+        for state, count in sorted(Counter(one.state for one in check.nodes).items()):
+            same = [one for one in check.nodes if one.state == state]
+            nodes = ", ".join(one.node for one in same) if count <= MOST_NAMES else counted(count, "node")
+            rows.append((check.name, state, nodes, same[0].problem or "-"))
+    return Table(("check", "state", "nodes", "last error"), tuple(rows))
+
+
+def checks_page(found: CheckList) -> Page:
+    """Return the page of all checks."""
+    return Page((Section(table=checks_table(found)) if found.checks else Section(sentences=("there are no checks",)),))
+
+
+def check_page(found: CheckView) -> Page:
+    """Return the page of one check."""
+    facts = (
+        ("check", found.name),
+        *(("target", target) for target in found.targets),
+        *((name, value) for name in ("user", "description") if (value := getattr(found, name))),
+        ("tried", f"every {amount_text(found.interval_ms, 'ms')}, for at most {amount_text(found.timeout_ms, 'ms')}"),
+        ("fails after", f"{counted(found.failures, 'failure')} in a row"),
+        ("passes again after", f"{amount_text(found.recovery_ms, 'ms')} without a failure"),
+        ("needed by", ", ".join(found.groups) or "no group"),
+    )
+    rows = tuple((one.node, one.state, plain_time(one.since) or "-", one.problem or "-") for one in found.nodes)
+    return Page((Section(facts=facts), Section(table=Table(("node", "state", "since", "last error"), rows))))

@@ -1,0 +1,69 @@
+"""Requests and answers about checks, which every node runs."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from quorate.model.base import Value
+from quorate.model.checks import VerdictState
+from quorate.schema.objects import AsOf
+
+
+class CheckSettings(Value, frozen=True, kw_only=True):
+    """The settings of a check."""
+
+    targets: tuple[str, ...] = ()
+    """What the check tries, such as `ping://192.0.2.1`. One target that succeeds is enough."""
+    user: str = ""
+    """The user who runs the commands among the targets."""
+    interval_ms: int = 2_000
+    timeout_ms: int = 2_000
+    failures: int = 3
+    """The check has failed after so many failed tries in a row."""
+    recovery_ms: int = 60_000
+    """The check has passed again after this time without a failed try."""
+    description: str = ""
+    managed_by: str = ""
+
+
+class NewCheck(CheckSettings, frozen=True, kw_only=True):
+    """The request to create a check."""
+
+    name: str
+
+
+class CheckChange(Value, frozen=True, kw_only=True):
+    """The request to change a check. Settings that are None stay as they are."""
+
+    targets: tuple[str, ...] | None = None
+    user: str | None = None
+    interval_ms: int | None = None
+    timeout_ms: int | None = None
+    failures: int | None = None
+    recovery_ms: int | None = None
+    description: str | None = None
+    managed_by: str | None = None
+
+
+class VerdictView(Value, frozen=True, kw_only=True):
+    """Shows what one node says about a check. *unknown*: the node is down, or has no verdict yet."""
+
+    node: str
+    state: VerdictState | Literal["unknown"]
+    since: str = ""
+    problem: str = ""
+    """The error because of which the check has failed."""
+
+
+class CheckView(NewCheck, frozen=True, kw_only=True):
+    """Shows a check, the groups that need it, and the verdict of each node."""
+
+    groups: tuple[str, ...] = ()
+    nodes: tuple[VerdictView, ...] = ()
+
+
+class CheckList(Value, frozen=True, kw_only=True):
+    """Shows all checks."""
+
+    as_of: AsOf
+    checks: tuple[CheckView, ...]

@@ -1,0 +1,105 @@
+"""Real nodes lose their gateway or their free space. The client machine is the gateway (decision 0252)."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import pytest
+from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
+
+from quorate.lab.scenario import GROUP
+from quorate.runtime.clock import boot_time_s
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd]
+
+NODES = ("node1", "node2", "node3")
+DROP = "add table ip lost; add chain ip lost echo { type filter hook input priority 0; icmp type 0 drop; }"
+FOLDER = "/run/small-disk"
+
+
+@contextlib.contextmanager
+def needing(cluster: Cluster, target: str = "", *options: str) -> Iterator[float]:
+    """Let the group need a check that all nodes pass, by default of the gateway. Yield the time."""
+    cli, client = cluster.scenario.cli, cluster.lab.machine("client")
+    target = target or f"ping://{client.networks[0].address(client.host)}"
+    with under_watch(cluster):
+        cli(1, "check", "create", "needed", target, "--interval", "500ms", "--time-limit", "1s", *options)
+        try:
+            cli(1, "group", "set", GROUP, "needs_checks=needed")
+            until_verdicts(cluster, "passed", *NODES)
+            yield boot_time_s()
+        finally:
+            cli(1, "group", "set", GROUP, "needs_checks=")
+            cli(1, "check", "delete", "needed")
+            find_gateway(cluster, *NODES)
+
+
+def until_verdicts(cluster: Cluster, state: str, *nodes: str) -> None:
+    def holds() -> bool:
+        verdicts = cluster.read_json("node1", "check", "show", "needed")["nodes"]
+        assert isinstance(verdicts, list)
+        return all(one["state"] == state for one in verdicts if one["node"] in nodes)
+
+    until(f"the check is {state} on {nodes}", holds)
+
+
+def lose_gateway(cluster: Cluster, *nodes: str) -> None:
+    for node in nodes:
+        cluster.execute(node, "nft", DROP)
+
+
+def find_gateway(cluster: Cluster, *nodes: str) -> None:
+    for node in nodes:
+        cluster.execute(node, "nft", "add table ip lost; delete table ip lost")
+
+
+def test_group_moves_once_if_its_node_loses_the_gateway(three_machines: Cluster) -> None:
+    cluster = three_machines
+    with needing(cluster, "", "--failures", "1") as began_s:
+        lose_gateway(cluster, PREFERRED_NODE)
+        other = cluster.until_answering(*cluster.others(PREFERRED_NODE))
+        assert "no answer within 1 s" in " ".join(cluster.scenario.cli(1, "explain", "group", GROUP).split())
+        assert cluster.owners_since(began_s) == [other]
+
+
+@pytest.mark.soak
+def test_nothing_moves_if_all_nodes_lose_the_gateway(three_machines: Cluster) -> None:
+    cluster = three_machines
+    with needing(cluster, "", "--recovery", "3s") as began_s:
+        lose_gateway(cluster, PREFERRED_NODE, *cluster.others(PREFERRED_NODE))
+        until_verdicts(cluster, "failed", *NODES)
+        cluster.until_cluster_had_its_chance(*NODES)
+        find_gateway(cluster, *cluster.others(PREFERRED_NODE), PREFERRED_NODE)
+        until_verdicts(cluster, "passed", *NODES)
+        cluster.until_cluster_had_its_chance(*NODES)
+        assert cluster.owners_since(began_s) == []
+
+
+@pytest.mark.soak
+def test_group_does_not_return_to_nodes_that_have_just_lost_the_gateway(three_machines: Cluster) -> None:
+    cluster, owners = three_machines, [PREFERRED_NODE]
+    with needing(cluster, "", "--recovery", "1h") as began_s:
+        for _ in range(2):
+            lose_gateway(cluster, owners[-1])
+            owners.append(cluster.until_answering(*(node for node in NODES if node not in owners)))
+            find_gateway(cluster, owners[-2])
+        lose_gateway(cluster, owners[-1])
+        until_verdicts(cluster, "failed", owners[-1])
+        cluster.until_cluster_had_its_chance(*NODES)
+        assert cluster.owners_since(began_s) == owners[1:]
+
+
+@pytest.mark.soak
+def test_group_leaves_a_node_with_a_full_disk_and_fails_back(three_machines: Cluster) -> None:
+    cluster = three_machines
+    with contextlib.ExitStack() as undo:
+        for node in NODES:
+            cluster.execute(node, "mount", "--mkdir", "-t", "tmpfs", "-o", "size=1m", "small", FOLDER)
+            undo.callback(cluster.execute, node, "umount", FOLDER)
+        with needing(cluster, f"free:{FOLDER}:50%", "--recovery", "3s") as began_s:
+            cluster.execute(PREFERRED_NODE, "fallocate", "-l", "800K", f"{FOLDER}/large")
+            other = cluster.until_answering(*cluster.others(PREFERRED_NODE))
+            cluster.execute(PREFERRED_NODE, "rm", f"{FOLDER}/large")
+            cluster.until_answering(PREFERRED_NODE)
+            assert cluster.owners_since(began_s) == [other, PREFERRED_NODE]
