@@ -35,7 +35,7 @@ def checks(cli: CommandLine) -> dict[str, int]:
     return {one["name"]: one["failures"] for one in json.loads(cli.run("check", "list", "--json"))["checks"]}
 
 
-def refusal(cli: CommandLine, *words: str, status: int = Exit.INVALID) -> str:
+def refusal(cli: CommandLine, *words: str, status: int = Exit.REFUSED) -> str:
     return " ".join(cli.run(*words, status=status).split())
 
 
