@@ -40,7 +40,7 @@ def refusal(cli: CommandLine, *words: str, status: int = Exit.REFUSED) -> str:
 
 
 def undo(cli: CommandLine) -> None:
-    cli.run("history", "undo", json.loads(cli.run("history", "list", "--json"))["changes"][0]["id"], "--yes")
+    cli.run("history", "revert", json.loads(cli.run("history", "list", "--json"))["changes"][0]["id"])
 
 
 def test_wrong_check_is_refused_with_all_its_problems(cli: CommandLine) -> None:
@@ -49,6 +49,9 @@ def test_wrong_check_is_refused_with_all_its_problems(cli: CommandLine) -> None:
         assert part in text
     assert "there are no checks" in cli.run("check", "list")
     cli.run("check", "create", "gateway", "ping://192.0.2.1", "--interval", "500ms")
+    cli.run("check", "set", "gateway", "http://192.0.2.1/?a=b", "failures=4")
+    assert checks(cli) == {"gateway": 4}
+    assert "http://192.0.2.1/?a=b" in cli.run("check", "show", "gateway")
     cli.run("group", "create", "web")
     assert "gateway" in refusal(cli, "group", "set", "web", "needs_checks=gatway")
     cli.run("group", "set", "web", "needs_checks=Gateway")

@@ -98,6 +98,9 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "alert create other --mail ops@example.org": (),
     "alert set ops --way webhook --target https://chat.example.org/7 --server - --severity error": (),
     "alert delete ops": (),
+    "check create space free:/var:10%": (),
+    "check set gateway --failures 5": (),
+    "check delete gateway": (),
     "fence create pdu2 --agent fence_twin --node node1=1": (),
     "fence set pdu --set ip=10.0.0.9": (),
     "fence delete pdu": (),
@@ -179,6 +182,7 @@ def make(line: CommandLine) -> dict[str, list[str]]:
     line.run("node", "pause", "node3")
     line.run("group", "move", "spare", "--to", "node3", "--queue")
     line.run("alert", "create", "ops", "--mail", "ops@example.org")
+    line.run("check", "create", "gateway", "ping://192.0.2.1")
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2")
     line.run("group-set", "create", "both", "--groups", "web,spare")
     line.run("fault-domain", "create", "east")

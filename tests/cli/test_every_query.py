@@ -37,6 +37,8 @@ QUERIES: Final = {
     "alert show": ("ops", "ops@example.org"),
     "alert test": ("ops", "ops"),
     "availability": ("", "web"),
+    "check list": ("", "gateway"),
+    "check show": ("gateway", "ping://192.0.2.1"),
     "cluster certificate": ("", "none, because the cluster has no address of its own"),
     "logs": ("site", "has not logged anything"),
     "status": ("", "alpha"),
