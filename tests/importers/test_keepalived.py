@@ -60,6 +60,19 @@ include /etc/keepalived/more/*.conf
 """
 
 WANTED = """
+checks:
+  check_web:
+    targets: ["command:/usr/bin/curl -f http://localhost/"]
+    user: www
+    interval_ms: 5000
+    recovery_ms: 5000
+  check_disk:
+    targets: ["command:/usr/bin/env test -w /srv"]
+    user: www
+    interval_ms: 1000
+    timeout_ms: 1000
+    failures: 1
+    recovery_ms: 1000
 groups:
   alone:
     auto_failback_type: 1
@@ -68,20 +81,10 @@ groups:
   router:
     auto_failback_type: 1
     failback_stable_s: 60
-    failover_threshold: 360
-    failover_period_h: 1
+    needs_checks: [check_web, check_disk]
     resources:
       inside-address:
         type: ip_address
-        health_check: command:/usr/bin/env 'SCRIPT1=/usr/bin/curl -f http://localhost/' 'SCRIPT2=test -w /srv'
-          /bin/bash -c '(eval "$SCRIPT1") && (eval "$SCRIPT2")'
-        health_check_user: www
-        health_check_interval_ms: 1000
-        health_check_timeout_ms: 3000
-        health_check_failures: 3
-        health_check_start_ms: 10000
-        restart_threshold: 0
-        retry_period_on_failure_ms: 5000
         properties: {address: 192.0.2.10, prefix_length: 24, network: eth1}
       inside-address-2: {type: ip_address, properties: {address: 192.0.2.11, prefix_length: 24, network: eth2}}
       inside-address-3: {type: ip_address, properties: {address: "2001:db8::10", prefix_length: 128, network: eth1}}
@@ -99,8 +102,7 @@ def test_addresses_scripts_and_sync_groups_are_carried_over_and_the_rest_is_repo
         ("notification_email", "import_mail"),
         ("vrrp_instance", "import_majority"),
         ("192.0.2.11/24", "import_setting"),
-        ("track_script", "import_check"),
-        ("check_disk", "import_script_timing"),
+        ("vrrp_script", "import_check"),
         ("vrrp_sync_group", "import_sync_failback"),
         ("priority", "import_priorities"),
         ("notify_master", "import_notify"),
@@ -115,22 +117,46 @@ def instance(inside: str, scripts: str = "") -> Result:
     return Result.of(import_keepalived(text, "it"))
 
 
+def targets(result: Result) -> list[str]:
+    """Return the targets of all checks, all of which the group must need."""
+    checks = result.configuration.checks
+    assert result.configuration.groups["a"].settings.get("needs_checks", []) == list(checks)
+    return [target for check in checks.values() for target in check.targets]
+
+
+@pytest.mark.parametrize(
+    ("route", "properties"),
+    [
+        ("198.51.100.0/24 via 192.0.2.254", {"destination": "198.51.100.0/24", "gateway": "192.0.2.254"}),
+        ("src 192.0.2.1 to default dev eth0", {"source": "192.0.2.1", "destination": "0.0.0.0/0", "device": "eth0"}),
+        ("198.51.100.0/24 via 192.0.2.254 metric 5", None),
+        ("blackhole 198.51.100.0/24", None),
+    ],
+)
+def test_a_route_is_carried_over_whole_or_not_at_all(route: str, properties: dict[str, str] | None) -> None:
+    result = instance(f"virtual_routes {{ {route} }}")
+    found = result.resources.get("a-route")
+    assert (found and (found.properties, found.depends_on)) == (properties and (properties, "[a-address]"))
+    assert result.codes == {"majority", "route" if properties else "setting"}
+
+
 @pytest.mark.parametrize(
     ("inside", "codes", "check"),
     [
         ("use_vmac", {"mac_address"}, None),
-        ("track_interface { eth1 }", {"track_interface"}, None),
+        ("track_interface { eth1 }", set(), "link:eth1"),
+        ("track_interface { eth0 }", set(), None),
         ("track_script { s weight -2 }", {"weight", "check"}, "command:/bin/s"),
         ("track_script { s weight 0 reverse }", {"setting"}, None),
         ("track_script { unknown }", {"setting"}, None),
-        ("track_script { s\n t }", {"script_user", "check"}, "command:/bin/s"),
+        ("track_script { s\n t }", {"check"}, "command:/bin/s command:/bin/t"),
     ],
 )
 def test_what_will_behave_differently_is_reported(inside: str, codes: set[str], check: str | None) -> None:
     scripts = "vrrp_script s { script /bin/s }\n" if " s" in inside else ""
     scripts += "vrrp_script t { script /bin/t\n user www }" if " t " in inside else ""
     result = instance(inside, scripts)
-    assert (result.codes - {"majority"}, result.resources["a-address"].settings.get("health_check")) == (codes, check)
+    assert (result.codes - {"majority"}, " ".join(targets(result)) or None) == (codes, check)
 
 
 def test_nopreempt_has_no_effect_with_state_master_as_in_keepalived() -> None:
@@ -144,7 +170,7 @@ def test_a_script_that_connects_by_the_shell_succeeds_only_while_the_port_is_ope
         result = instance(
             "track_script { s }", f'vrrp_script s {{ script "{script.format(server.getsockname()[1])}" }}'
         )
-        check = read_health_check(str(result.resources["a-address"].settings["health_check"]))
+        check = read_health_check(*targets(result))
         assert isinstance(check, CommandCheck)
         assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 0
     assert subprocess.run(check.arguments, check=False, capture_output=True).returncode != 0
@@ -171,7 +197,7 @@ def test_a_script_that_looks_for_a_process_does_not_find_its_own_shell(scripts: 
     name = uuid.uuid4().hex
     defined = "".join(f'vrrp_script s{at} {{ script "{one.format(name)}" }}\n' for at, one in enumerate(scripts))
     result = instance("track_script { " + "\n".join(f"s{at}" for at in range(len(scripts))) + " }", defined)
-    check = read_health_check(str(result.resources["a-address"].settings["health_check"]))
+    check = read_health_check(targets(result)[-1])
     assert isinstance(check, CommandCheck)
     assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 1
     with subprocess.Popen([name], executable="/bin/cat", stdin=subprocess.PIPE):

@@ -131,7 +131,14 @@ def test_the_time_limits_of_an_agent_are_those_of_its_operations() -> None:
         (primitive("a", "os:system"), "no_type", []),
         (clone("c", primitive("a", "ocf:linbit:drbd")), "copies", []),
         (clone("c", primitive("a", "ocf:heartbeat:galera")), "copies", []),
-        (clone("c", primitive("a", "ocf:heartbeat:redis"), ""), "copies", []),
+        (clone("c", primitive("a", "ocf:heartbeat:redis"), "globally-unique=true"), "copies", []),
+        (clone("c", primitive("a", "ocf:heartbeat:IPaddr2", "ip=192.0.2.1"), ""), "copies", []),
+        (
+            clone("c", primitive("a", "ocf:heartbeat:Filesystem", "fstype=ext4 device=/dev/a directory=/a"), ""),
+            "copies",
+            [],
+        ),
+        (clone("c", primitive("a", "ocf:pacemaker:ping", "host_list=router"), ""), "ping_names", []),
         (clone("c", primitive("a", "ocf:heartbeat:redis"), "promotable=true promoted-max=2"), "copies", []),
         (
             clone("c", primitive("a", "ocf:heartbeat:redis", "config=/etc/a.conf")),

@@ -11,6 +11,7 @@ from typing import Final
 from quorate.importers.report import ImportReport, Part
 from quorate.model.base import MutableState, field
 from quorate.model.problems import warning
+from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import GroupEntry, ResourceEntry, Settings
 
 _UNUSABLE: Final = re.compile(r"[^A-Za-z0-9._-]+")
@@ -56,6 +57,14 @@ class DraftGroup(MutableState):
     waits_for: list[str] = []
     classes: dict[str, list[str]] = {}
     """The affinity and anti-affinity classes, by the names of their settings."""
+    needs: dict[str, list[str]] = {}
+    """The checks, labels and copies that the group needs, by the names of their settings."""
+    unlabelled: set[str] = set()
+    """The banned nodes that lack a label of the group, so that possible owners need not exclude them."""
+
+    def need(self, setting: str, *names: str) -> None:
+        """Add names to `needs_checks`, `needs_labels` or `needs_copy_of`."""
+        self.needs[setting] = [*dict.fromkeys((*self.needs.get(setting, ()), *names))]
 
 
 class Names:
@@ -88,6 +97,8 @@ class Drafts(MutableState):
     groups: dict[str, DraftGroup] = {}
     resource_names: Names = field(default_factory=Names)
     group_names: Names = field(default_factory=Names)
+    checks: dict[str, CheckSettings] = {}
+    check_names: Names = field(default_factory=Names)
 
     def group_of(self, resource: str) -> str:
         """Return the name of the group that has the resource."""
@@ -104,6 +115,9 @@ class Drafts(MutableState):
         left.members += gone.members
         left.settings = gone.settings | left.settings
         left.banned |= gone.banned
+        left.unlabelled |= gone.unlabelled
+        for setting, names in gone.needs.items():
+            left.need(setting, *names)
         left.stickiness += gone.stickiness
         left.demand.update(gone.demand)
         for node, score in gone.scores.items():
@@ -117,7 +131,9 @@ class Drafts(MutableState):
 
     def waits(self, group: str, other: str) -> bool:
         """Return True if a group waits for another one, directly or through others."""
-        return other in reachable(group, lambda at: self.groups[at].waits_for)
+        return other in reachable(
+            group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_copy_of", ())]
+        )
 
     def entries(self, nodes: list[str]) -> dict[str, GroupEntry]:
         """Return the groups as a configuration file has them. `nodes` has the names of all nodes."""
@@ -127,8 +143,8 @@ class Drafts(MutableState):
         settings: Settings = dict(group.settings)
         if group.demand:
             settings["demand"] = [f"{name}={amount}" for name, amount in group.demand.items()]
-        settings |= {setting: [*dict.fromkeys(classes)] for setting, classes in group.classes.items()}
-        owners = tuple(node for node in nodes if node not in group.banned) if group.banned else ()
+        settings |= {setting: [*dict.fromkeys(classes)] for setting, classes in (group.classes | group.needs).items()}
+        owners = tuple(node for node in nodes if node not in group.banned) if group.banned - group.unlabelled else ()
         resources = {
             member: ResourceEntry(
                 type=one.type,

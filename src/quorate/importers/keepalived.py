@@ -1,7 +1,7 @@
 """Turn the addresses in a keepalived.conf into groups of a configuration file.
 
 A vrrp_instance becomes a group, with one resource for each address. A vrrp_sync_group becomes one group, because its
-instances always run together. A script that keepalived tracks becomes the health check of an address.
+instances always run together. The scripts and interfaces that keepalived tracks become checks.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import ipaddress
 from typing import Final
 
 from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, milliseconds
-from quorate.importers.keepalived_checks import FAILOVERS, health_check
+from quorate.importers.keepalived_checks import Tracking
 from quorate.importers.keepalived_tree import Statement, read_statements
 from quorate.importers.report import Imported, ImportReport
 from quorate.model.problems import Refused, error, warning
@@ -30,6 +30,16 @@ PROTOCOL_FLAGS: Final = {
 }
 """Such statements without a value."""
 FAILBACK: Final = ("auto_failback_type", "failback_stable_s")
+ROUTE_TYPE: Final = "ocf:heartbeat:Route"
+ROUTE_WORDS: Final = {
+    "to": "destination",
+    "via": "gateway",
+    "gw": "gateway",
+    "dev": "device",
+    "src": "source",
+    "table": "table",
+}
+"""The parameters of this agent, by the words in a route."""
 MOST_DELAY_S: Final = 1000
 """The largest preempt_delay that keepalived allows."""
 
@@ -47,12 +57,13 @@ def import_keepalived(text: str, name: str) -> Imported:
     for one in root.entries("global_defs"):
         if one.name == "script_user" and one.take():
             user = one.take()
-            report.carried(one, "health_check_user")
+            report.carried(one, "the user of checks")
         else:
             _report_other(report, one)
-    groups = {one.take(): group for one in instances if (group := _add_instance(drafts, one, scripts, user))}
+    tracking = Tracking(drafts, scripts, user)
+    groups = {one.take(): group for one in instances if (group := _add_instance(drafts, one, tracking))}
     for sync in root.all("vrrp_sync_group"):
-        _add_sync_group(drafts, sync, groups)
+        _add_sync_group(drafts, sync, groups, tracking)
     for other in root.all("virtual_server", "virtual_server_group"):
         report.left_out(other, warning("import_virtual_server", name=other.title))
     for other in root.all("include"):
@@ -60,10 +71,10 @@ def import_keepalived(text: str, name: str) -> Imported:
     if not instances:
         raise Refused([error("import_no_instances"), *report.problems()])
     report.differs(instances[0], warning("import_majority"))
-    return report.finish(Configuration(groups=drafts.entries([])), name)
+    return report.finish(Configuration(checks=drafts.checks, groups=drafts.entries([])), name)
 
 
-def _add_instance(drafts: Drafts, instance: Statement, scripts: dict[str, Statement], user: str) -> str:
+def _add_instance(drafts: Drafts, instance: Statement, tracking: Tracking) -> str:
     """Add a group with the addresses of an instance, and return its name. Return "" if there is no address."""
     report, interface = drafts.report, instance.last("interface")
     device = interface.take() if interface is not None else ""
@@ -80,17 +91,19 @@ def _add_instance(drafts: Drafts, instance: Statement, scripts: dict[str, Statem
         drafts.resources[resource] = DraftResource("ip_address", properties)
         group.members.append(resource)
         report.carried(address, f"resource {resource} in group {name}")
-    first = group.members[0]
-    drafts.resources[first].settings = health_check(report, instance.entries("track_script"), scripts, user, first)
-    group.settings |= FAILOVERS if drafts.resources[first].settings else {}
-    # An address fails if its interface loses its link. Nothing watches other interfaces.
-    watched = [properties.get("network") for _, properties in addresses]
-    tracked = [(one, one.name) for one in instance.entries("track_interface")]
-    for statement, card in [*tracked, *([(interface, device)] if interface is not None else [])]:
-        if card in watched:
-            statement.accept()
-        else:
-            report.left_out(statement, warning("import_track_interface", interface=card, name=name))
+    own_addresses = list(group.members)
+    for route in instance.entries("virtual_routes"):
+        if not (properties := _route(route)):
+            report.left_out(route)
+            continue
+        resource = drafts.resource_names.invent(f"{name}-route")
+        drafts.resources[resource] = DraftResource(ROUTE_TYPE, properties, depends_on=[*own_addresses])
+        group.members.append(resource)
+        report.carried(route, f"resource {resource} in group {name}")
+        report.differs(route, warning("import_route", name=resource))
+    tracking.add(instance, name)
+    if interface is not None:
+        tracking.add_link(name, interface, device)
     for one in (*instance.inside, *instance.entries("authentication")):
         _report_other(report, one)
     for peer in instance.entries("unicast_peer"):
@@ -116,6 +129,19 @@ def _address(statement: Statement, interface: str) -> Settings:
     return found | ({"network": device} if device else {})
 
 
+def _route(statement: Statement) -> Settings:
+    """Return the properties of the agent Route. Return nothing if the route has a part that the agent lacks."""
+    words, found = statement.take_all(), Settings()
+    while words:
+        word = words.pop(0)
+        name, value = (ROUTE_WORDS[word], words.pop(0)) if word in ROUTE_WORDS and words else ("destination", word)
+        value = "0.0.0.0/0" if value == "default" else value
+        if name in found or (name not in {"device", "table"} and _read_address(value) is None):
+            return {}
+        found[name] = value
+    return found if "destination" in found and found.keys() & {"gateway", "device"} else {}
+
+
 def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
     """Return the settings that say when the group returns to a better node."""
     state, stays, delay = instance.last("state"), instance.last("nopreempt"), instance.last("preempt_delay")
@@ -137,7 +163,7 @@ def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
     return settings
 
 
-def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str]) -> None:
+def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tracking: Tracking) -> None:
     """Put the groups of all instances in a sync group together. `groups` has their names, by those of the instances."""
     report, members = drafts.report, list[str]()
     for entry in sync.entries("group"):
@@ -156,6 +182,7 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str]) -> 
     drafts.groups[name] = DraftGroup(sync)
     for member in members:
         drafts.merge(member, name)
+    tracking.add(sync, name)
     report.carried(sync, f"group {name} with the addresses of {', '.join(members)}")
     for one in sync.inside:
         _report_other(report, one)

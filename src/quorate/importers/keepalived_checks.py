@@ -1,4 +1,4 @@
-"""Turn the scripts that keepalived tracks into the health check of an address."""
+"""Turn the scripts and interfaces that keepalived tracks into checks."""
 
 from __future__ import annotations
 
@@ -7,24 +7,16 @@ import shlex
 from collections.abc import Callable
 from typing import Final
 
-from quorate.importers.drafts import milliseconds, whole_number
+from quorate.importers.drafts import Drafts, milliseconds, whole_number
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
-from quorate.model.base import LocalValue
+from quorate.model.checks import RANGES, read_target
 from quorate.model.problems import warning
 from quorate.model.resources.health_check import COMMAND_PREFIX
-from quorate.schema.configuration import Settings
+from quorate.schema.checks import CheckSettings
 
-RETRY_MS: Final = 5000
-"""The time after which a check is tried again if the group cannot move. keepalived never stops checking."""
-START_MS: Final = 10_000
-"""How long the check may fail on a new owner. If it fails everywhere, the address moves on at this pace."""
-FAILOVERS: Final[Settings] = {"failover_threshold": 3_600_000 // START_MS, "failover_period_h": 1}
-"""The settings of a group with a check: a limit that is not reached at this pace, because keepalived has none.
-
-At its limit, the group would stay on a node whose check fails, although the check passes on another one.
-"""
-MOST_MS: Final = 3_600_000
+LINK_INTERVAL_MS: Final = 500
+"""keepalived learns of a lost link at once, so the check looks often."""
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
 _FOR_A_SHELL: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
 _OF_A_SHELL: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source", "command", "type"}
@@ -32,67 +24,88 @@ _OF_A_SHELL: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source
 _READS_COMMAND_LINES: Final = re.compile(r"\b(?:pgrep|pkill|ps)\s")
 
 
-class Script(LocalValue):
-    """A vrrp_script. `command` is its text."""
+class Tracking:
+    """Makes one check of each script and interface, however many instances track it."""
 
-    source: Statement
-    command: str
-    user: str
-    interval_ms: int
-    limit_ms: int
-    failures: int
+    def __init__(self, drafts: Drafts, scripts: dict[str, Statement], user: str) -> None:
+        """`scripts` has all scripts by name, and `user` runs those that name no user."""
+        self._drafts, self._scripts, self._user = drafts, scripts, user
+        self._names: dict[str, str] = {}
 
-    @property
-    def timing(self) -> tuple[int, int, int]:
-        """Everything that says when the script has failed."""
-        return self.interval_ms, self.limit_ms, self.failures
+    def add(self, block: Statement, group: str) -> None:
+        """Let a group need the checks for everything that an instance or a sync group tracks."""
+        report = self._drafts.report
+        for entry in block.entries("track_script"):
+            source = self._scripts.get(entry.name)
+            if source is None or not _is_usable(report, entry, source.last("weight")):
+                continue
+            if (settings := _read_script(report, source, self._user)) is not None:
+                self._need(group, entry, entry.name, settings)
+                report.differs(source, warning("import_check", name=entry.name, user=settings.user))
+        for entry in block.entries("track_interface"):
+            if _is_usable(report, entry, None):
+                self.add_link(group, entry, entry.name)
 
+    def add_link(self, group: str, source: Statement, interface: str) -> None:
+        """Let a group need the link of an interface. An address already fails if its own interface loses the link."""
+        members = (self._drafts.resources[member] for member in self._drafts.groups[group].members)
+        if any(one.properties.get("network") == interface for one in members):
+            source.accept()
+        elif read_target(target := f"link:{interface}") is not None:
+            self._need(
+                group, source, target, CheckSettings(targets=(target,), interval_ms=LINK_INTERVAL_MS, failures=1)
+            )
+        else:
+            self._drafts.report.left_out(source)
 
-def health_check(
-    report: ImportReport, tracked: list[Statement], scripts: dict[str, Statement], user: str, resource: str
-) -> Settings:
-    """Return the settings that run the tracked scripts, or nothing. After a failure, the group moves at once.
-
-    `scripts` has all scripts by name, and `user` runs those that name no user.
-    """
-    used: list[Script] = []
-    for entry in tracked:
-        script = _read_script(report, entry, scripts[entry.name], user) if entry.name in scripts else None
-        if script is None:
-            continue
-        script.source.accept()
-        if used and script.user != used[0].user:
-            report.left_out(entry, warning("import_script_user", name=entry.name, user=script.user, resource=resource))
-            continue
-        if used and script.timing != used[0].timing:
-            report.differs(entry, warning("import_script_timing", name=entry.name, resource=resource))
-        used.append(script)
-        entry.accept()
-        report.carried(script.source, f"health_check of resource {resource}")
-    if not used:
-        return {}
-    report.differs(tracked[0], warning("import_check", resource=resource, user=used[0].user))
-    return {
-        "health_check": COMMAND_PREFIX + shlex.join(_arguments([one.command for one in used])),
-        "health_check_user": used[0].user,
-        "health_check_interval_ms": min(one.interval_ms for one in used),
-        "health_check_timeout_ms": sum(one.limit_ms for one in used),
-        "health_check_failures": max(one.failures for one in used),
-        "health_check_start_ms": START_MS,
-        "restart_threshold": 0,
-        "retry_period_on_failure_ms": RETRY_MS,
-    }
+    def _need(self, group: str, source: Statement, key: str, settings: CheckSettings) -> None:
+        if key not in self._names:
+            self._names[key] = self._drafts.check_names.invent(key)
+        self._drafts.checks[self._names[key]] = settings
+        self._drafts.groups[group].need("needs_checks", self._names[key])
+        self._drafts.report.carried(source, f"check {self._names[key]}, which the group needs")
 
 
-def _arguments(commands: list[str]) -> list[str]:
-    """Return a program with its arguments that runs the commands, and succeeds if all of them succeed."""
-    if len(commands) == 1 and (words := _plain_words(commands[0])):
-        return words if words[0].startswith("/") else ["/usr/bin/env", *words]
-    # The shell gets the commands in its environment. In its arguments, `pgrep -f` would always find what it looks for.
-    variables = {f"SCRIPT{number}": command for number, command in enumerate(commands, 1)}
-    all_pass = " && ".join(f'(eval "${name}")' for name in variables)
-    # Only Bash has /dev/tcp, which keepalived's samples use.
-    return ["/usr/bin/env", *(f"{name}={command}" for name, command in variables.items()), "/bin/bash", "-c", all_pass]
+def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
+    """Return False, and report the entry, if its result is reversed. Report a weight, because checks have none."""
+    if "reverse" in (*entry.words, *(weight.words if weight else ())):
+        report.left_out(entry)
+        return False
+    of_script = weight.take() if weight is not None else "0"
+    if weight is not None:
+        weight.accept()
+    if (points := entry.take_after("weight") or of_script) != "0":
+        report.differs(entry, warning("import_weight", name=entry.name, weight=points))
+    return True
+
+
+def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSettings | None:
+    """Return the check for a vrrp_script. Return None if it has no command."""
+    command, name = source.last("script"), source.take()
+    if command is None or not (text := command.take()):
+        return None
+    command.accept()
+    if not (words := _plain_words(text)):
+        # The shell gets the command in its environment. In its arguments, `pgrep -f` would always find what it looks
+        # for. Only Bash has /dev/tcp, which keepalived's samples use.
+        words = [f"SCRIPT={text}", "/bin/bash", "-c", 'eval "$SCRIPT"']
+        report.differs(command, warning("import_script_shell", name=name))
+        if _READS_COMMAND_LINES.search(text):
+            report.differs(command, warning("import_script_processes", name=name))
+    if (own_user := source.last("user")) is not None and own_user.take():
+        user = own_user.take()
+        own_user.accept()
+    interval_ms = _accepted(source.last("interval"), milliseconds, *RANGES["interval_ms"]) or 1000
+    limit_ms = _accepted(source.last("timeout"), milliseconds, *RANGES["timeout_ms"]) or interval_ms
+    rise = _accepted(source.last("rise"), whole_number, *RANGES["failures"]) or 1
+    return CheckSettings(
+        targets=(COMMAND_PREFIX + shlex.join(words if words[0].startswith("/") else ["/usr/bin/env", *words]),),
+        user=user,
+        interval_ms=interval_ms,
+        timeout_ms=min(limit_ms, RANGES["timeout_ms"][1]),
+        failures=_accepted(source.last("fall"), whole_number, *RANGES["failures"]) or 1,
+        recovery_ms=min(rise * interval_ms, RANGES["recovery_ms"][1]),
+    )
 
 
 def _plain_words(command: str) -> list[str]:
@@ -102,35 +115,6 @@ def _plain_words(command: str) -> list[str]:
     except ValueError:
         return []
     return [] if _FOR_A_SHELL.search(_QUOTED.sub("", command)) or _OF_A_SHELL.intersection(words[:1]) else words
-
-
-def _read_script(report: ImportReport, entry: Statement, source: Statement, user: str) -> Script | None:
-    """Return the script that an entry of track_script names. Return None, and report it, if it is no health check."""
-    command, weight = source.last("script"), source.last("weight")
-    # A weight in the entry takes precedence over that of the script.
-    points = entry.take_after("weight") or (weight.take() if weight is not None else "0")
-    if command is None or not command.take() or "reverse" in (*entry.words, *(weight.words if weight else ())):
-        report.left_out(entry)
-        return None
-    if weight is not None:
-        weight.take()
-        weight.accept()
-    if points != "0":
-        report.differs(entry, warning("import_weight", name=entry.name, weight=points))
-    text = command.take()
-    command.accept()
-    if not _plain_words(text):
-        report.differs(command, warning("import_script_shell", name=entry.name))
-        if _READS_COMMAND_LINES.search(text):
-            report.differs(command, warning("import_script_processes", name=entry.name))
-    if (rise := source.last("rise")) is not None and rise.take() == "1":
-        report.unneeded(rise)
-    if (own_user := source.last("user")) is not None and own_user.take():
-        user = own_user.take()
-        own_user.accept()
-    interval_ms = _accepted(source.last("interval"), milliseconds, 100, MOST_MS) or 1000
-    limit_ms = _accepted(source.last("timeout"), milliseconds, 10, MOST_MS) or interval_ms
-    return Script(source, text, user, interval_ms, limit_ms, _accepted(source.last("fall"), whole_number, 1, 1000) or 1)
 
 
 def _accepted(statement: Statement | None, read: Callable[[str], int | None], least: int, most: int) -> int | None:

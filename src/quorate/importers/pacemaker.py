@@ -1,7 +1,8 @@
 """Turn the configuration of a Pacemaker cluster (CIB) into a configuration file.
 
 A group of Pacemaker becomes a group, and each of its resources depends on the one before it. A resource without a group
-gets a group of its own. If a rule says that resources always run together, their groups become one.
+gets a group of its own. If a rule says that resources always run together, their groups become one. A clone becomes
+a group with copies, if all its types allow that.
 """
 
 from __future__ import annotations
@@ -10,16 +11,19 @@ from typing import Final
 
 from quorate.importers.cib_tree import Element, read_cib
 from quorate.importers.cib_values import pairs
-from quorate.importers.drafts import DraftGroup, Drafts, milliseconds
+from quorate.importers.drafts import DraftGroup, Drafts, milliseconds, whole_number
 from quorate.importers.pacemaker_alerts import alert_receivers
+from quorate.importers.pacemaker_clouds import route_addresses
 from quorate.importers.pacemaker_cluster import add_proof, is_opt_in, read_nodes, read_options, uses_amounts
 from quorate.importers.pacemaker_constraints import Member, Members, add_colocations, add_orders
 from quorate.importers.pacemaker_fencing import fence_devices
 from quorate.importers.pacemaker_locations import add_locations, choose_owners
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.pacemaker_resources import add_meta, add_operations, read_amounts
+from quorate.importers.pacemaker_rules import NodeAttributes
 from quorate.importers.pacemaker_types import FindType, NewResource, new_replicated, new_resource
 from quorate.importers.report import Imported, ImportReport
+from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.resource_type import Characteristic
 from quorate.schema.configuration import Configuration
@@ -33,6 +37,7 @@ DEFAULTS: Final = (
     "A group does not move only to spread the load.",
 )
 """What Quorate does differently from Pacemaker if the CIB sets nothing."""
+PINGS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
 
 
 def import_pacemaker(data: bytes, name: str, find_type: FindType) -> Imported:
@@ -45,13 +50,18 @@ def import_pacemaker(data: bytes, name: str, find_type: FindType) -> Imported:
         reader.add(element)
     devices, fenced = fence_devices(report, reader.fences, cib.first("fencing-topology"), options, nodes)
     fenced |= {clone: fenced[own] for clone, own in reader.fence_clones.items() if own in fenced}
-    add_locations(drafts, reader.members, constraints, nodes, fences=fenced, opt_in=is_opt_in(options))
+    add_locations(drafts, reader.members, constraints, reader.attributes, fences=fenced, opt_in=is_opt_in(options))
     add_colocations(drafts, reader.members, constraints)
     add_orders(drafts, reader.members, constraints)
+    route_addresses(drafts)
     choose_owners(drafts, nodes)
     add_proof(drafts, cib, options, devices, nodes)
+    for node, settings in reader.nodes.items():
+        if labels := [label for label, labelled in reader.attributes.labels.items() if node in labelled]:
+            settings["labels"] = [*labels]
     configuration = Configuration(
         nodes={node: settings for node, settings in reader.nodes.items() if settings},
+        checks=drafts.checks,
         groups=drafts.entries(nodes),
         fence_devices=devices,
         alert_receivers=alert_receivers(report, cib.first("alerts")),
@@ -67,6 +77,8 @@ class _Resources:
         self.drafts, self.members = Drafts(self._report), Members()
         self.options = read_options(self._report, cib)
         self.nodes = read_nodes(self._report, cib.first("nodes"), self.options)
+        named = {one.take("uname") or one.take("id"): one for one in cib.first("nodes").all("node")}
+        self.attributes = NodeAttributes({n: pairs(self._report, "instance_attributes", named[n]) for n in self.nodes})
         self.fences: list[Primitive] = []
         self.fence_clones: dict[str, str] = {}
         """The id of the fence device in a clone, by the id of the clone."""
@@ -79,38 +91,71 @@ class _Resources:
 
     def add(self, element: Element) -> None:
         """Add a primitive, a group or a clone."""
-        inside = [element] if element.tag == "primitive" else element.all("primitive")
+        inner = element.first("group") if element.tag == "clone" and element.all("group") else element
+        inside = [element] if element.tag == "primitive" else inner.all("primitive")
         primitives = [Primitive(self._report, self._cib, one) for one in inside]
         fences = [one for one in primitives if one.family == "stonith"]
         if element.tag in {"primitive", "group"}:
             self.fences += fences
-            self._add_group(element, [one for one in primitives if one not in fences])
-        elif element.tag == "clone" and len(fences) == len(primitives) == 1:
+            self._add_group(element, element, [one for one in primitives if one not in fences])
+        elif element.tag == "clone" and fences and fences == primitives:
             self.fences += fences
             self.fence_clones[element.take("id")] = fences[0].id
             element.accept()
-        elif element.tag == "bundle" or len(primitives) != 1 or not self._add_replicated(element, primitives[0]):
+            inner.accept()
+        elif element.tag == "clone" and [(one.family, one.agent) for one in primitives] in PINGS:
+            inner.accept()
+            self.attributes.add_ping(self.drafts, element, primitives[0])
+        elif element.tag == "clone" and (copies := self._copies(element, primitives)):
+            self._add_group(element, inner, primitives, copies)
+        elif (
+            element.tag == "bundle"
+            or len(primitives) != 1
+            or inner is not element
+            or not self._add_replicated(element, primitives[0])
+        ):
             agents = dict.fromkeys(one.take("type") for one in element.walk() if one.tag == "primitive")
             name = f"{element.title} ({', '.join(agents)})" if any(agents) else element.title
             self._report.left_out(element, warning("import_copies", name=name))
 
-    def _add_group(self, element: Element, primitives: list[Primitive]) -> None:
-        """Add a group. Each resource depends on the one before it, unless the group is not ordered."""
+    def _copies(self, clone: Element, primitives: list[Primitive]) -> int | str:
+        """Return the property `copies` for a clone. Return 0 if its copies differ, or if a type allows none."""
+        meta, scratch = pairs(self._report, "meta_attributes", clone), ImportReport(clone)
+        values = {name: pair.value for name, pair in meta.items()}
+        if any(name in meta and meta[name].truth is not False for name in ("promotable", "globally-unique")):
+            return 0
+        made = [new_resource(scratch, self._find_type, one, one.id) for one in primitives]
+        fit = (one is not None and one.manifest and one.manifest.allows_copies(one.draft.properties) for one in made)
+        most = whole_number(values.get("clone-max", str(len(self.nodes))))
+        if not made or not all(fit) or not most or values.get("clone-node-max", "1") != "1":
+            return 0
+        return "all" if most >= len(self.nodes) else most
+
+    def _add_group(self, outer: Element, element: Element, primitives: list[Primitive], copies: int | str = 0) -> None:
+        """Add a group. Each resource depends on the one before it, unless the group is not ordered.
+
+        `outer` is the clone around `element`, or `element` itself.
+        """
+        outer.accept()
         element.accept()
         made = [(one, resource) for one in primitives if (resource := self._new_resource(one))]
         if not made:
             return
-        name, group = self._new_group(element)
+        name, group = self._new_group(outer)
+        group.settings |= {"copies": copies} if copies else {}
         ordered = pairs(self._report, "meta_attributes", element).get("ordered")
         in_order = ordered is None or ordered.truth is not False
+        interleave = pairs(self._report, "meta_attributes", outer).get("interleave")
+        member = Member((), (), copied=copies not in {0, 1}, interleaves=bool(interleave and interleave.truth))
         for primitive, resource in made:
             resource.draft.depends_on += group.members[-1:] if in_order else []
             self._add_member(name, group, primitive, resource)
-            self.members[primitive.id] = Member((resource.name,), (resource.name,))
-        if element.tag == "group":
-            names = tuple(group.members)
-            self.members[element.take("id")] = Member(names[:1], names[-1:]) if in_order else Member(names, names)
-            self._report.carried(element, f"group {name}")
+            self.members[primitive.id] = replace(member, first=(resource.name,), last=(resource.name,))
+        names = tuple(group.members)
+        for whole in (one for one in dict.fromkeys((outer, element)) if one.tag != "primitive"):
+            first, last = (names[:1], names[-1:]) if in_order else (names, names)
+            self.members[whole.take("id")] = replace(member, first=first, last=last)
+            self._report.carried(whole, f"group {name}" + (f" with copies={copies}" if copies else ""))
 
     def _new_resource(self, primitive: Primitive) -> NewResource | None:
         made = new_resource(self._report, self._find_type, primitive, self._name(primitive))

@@ -14,13 +14,16 @@ from quorate.model.problems import quoted, warning
 
 
 class Member(LocalValue):
-    """What a primitive, a group or a promotable clone of the CIB has become."""
+    """What a primitive, a group or a clone of the CIB has become."""
 
     first: tuple[str, ...]
     """The resources that start first."""
     last: tuple[str, ...]
     """The resources after whose start everything runs."""
     replicated: bool = False
+    copied: bool = False
+    interleaves: bool = False
+    """True if a copy waits only for the copies of other clones on its own node."""
 
     def is_online_as(self, role: str) -> bool:
         """Return True if this role of Pacemaker means what *online* means in Quorate."""
@@ -104,6 +107,8 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
     ]
     if not are_known(drafts, members, constraint, [own for own, _ in roles]):
         return None
+    if not sets and members[roles[0][0]].copied and roles[0][1] in PRIMARY_ROLES:
+        roles[0] = roles[0][0], ""  # Pacemaker ignores this role of a clone that is not promotable
     score, sequential = read_score(constraint.take("score")), [_is_set(one, "sequential") for one in sets]
     constraint.allow("influence", *TRUE)
     for one in sets:
@@ -118,10 +123,30 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
         feature = "a set whose members are independent"
     elif len(sets) > 1 and score != ALWAYS:
         feature = "several sets with a score other than INFINITY"
-    else:
+    elif not any(members[own].copied for own, _ in roles):
         return score, [members[own].first[0] for own, _ in roles]
+    elif score != ALWAYS or len(sets) > 1 or not all(members[own].copied for own, _ in roles[:-1]):
+        feature = "a clone in another way than as something that must run on the same node"
+    else:
+        for (main, _), (follower, _) in itertools.pairwise(roles):
+            _need_copy(drafts, constraint, members[main].first[0], members[follower].first[0])
+        return None
     leave_out(drafts, constraint, feature)
     return None
+
+
+def _need_copy(drafts: Drafts, constraint: Element, first: str, then: str) -> None:
+    """Let the group of the resource `then` run only beside a working copy of the resource `first`."""
+    group, other = drafts.group_of(then), drafts.group_of(first)
+    if drafts.waits(other, group):
+        drafts.report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
+    else:
+        drafts.groups[group].need("needs_copy_of", other)
+        drafts.report.carried(constraint, f"group {group} needs a copy of group {other} on its node")
+
+
+def _needed_copies(drafts: Drafts, group: str) -> set[str]:
+    return reachable(group, lambda at: drafts.groups[at].needs.get("needs_copy_of", []))
 
 
 def _add_class(drafts: Drafts, constraint: Element, score: int, names: list[str], class_name: str) -> None:
@@ -168,10 +193,14 @@ def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
         report.differs(constraint, warning("import_one_way", name=constraint.title))
     constraint.accept()
     for before, after in itertools.pairwise(steps):
-        firsts = [resource for own in before.ids for resource in members[own].last]
-        thens = [resource for own in after.ids for resource in members[own].first]
-        for first, then in itertools.product(firsts, thens):
-            _follow(drafts, constraint, first, then, optional=kind == "Optional")
+        for one, other in itertools.product(map(members.__getitem__, before.ids), map(members.__getitem__, after.ids)):
+            for first, then in itertools.product(one.last, other.first):
+                group, needed = drafts.group_of(then), drafts.group_of(first)
+                is_local = needed in _needed_copies(drafts, group) or (other.interleaves and kind == "Mandatory")
+                if one.copied and group != needed and is_local:
+                    _need_copy(drafts, constraint, first, then)
+                else:
+                    _follow(drafts, constraint, first, then, optional=kind == "Optional")
 
 
 def _steps(constraint: Element) -> list[Step]:

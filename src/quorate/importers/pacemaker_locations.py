@@ -1,4 +1,4 @@
-"""Carry over the location constraints of a Pacemaker cluster as possible owners, preferred owners and failback."""
+"""Carry over the location constraints of a Pacemaker cluster as checks, labels, owners and failback."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from collections.abc import Mapping
 
 from quorate.importers.cib_tree import Element
 from quorate.importers.cib_values import ALWAYS, read_score
-from quorate.importers.drafts import Drafts
+from quorate.importers.drafts import DraftGroup, Drafts
 from quorate.importers.pacemaker_constraints import Member, Members, are_known, leave_out
+from quorate.importers.pacemaker_rules import NodeAttributes
 from quorate.model.problems import warning
 
 
@@ -16,7 +17,7 @@ def add_locations(
     drafts: Drafts,
     members: Members,
     section: Element,
-    nodes: list[str],
+    attributes: NodeAttributes,
     *,
     fences: Mapping[str, set[str]],
     opt_in: bool,
@@ -33,26 +34,35 @@ def add_locations(
             leave_out(drafts, constraint, "a pattern or a set of resources")
         elif own in fences:
             # Any node can call a fence device. Nothing is lost if only the nodes that it fences were kept from it.
-            scores = _scores(drafts, constraint, nodes)
+            scores = _scores(drafts, constraint, attributes)
             if all(score >= 0 or node in fences[own] for node, score, _ in scores):
                 drafts.report.unneeded(constraint)
             else:
                 leave_out(drafts, constraint, "a ban on calling a fence device")
         elif are_known(drafts, members, constraint, [own]):
-            _add_location(drafts, constraint, members[own], nodes)
+            _add_location(drafts, constraint, members[own], attributes)
     for group in drafts.groups.values():
         # Pacemaker starts nothing on a node whose scores add up to less than 0.
-        group.banned |= {node for node in nodes if group.scores.get(node, -1 if opt_in else 0) < 0}
+        group.banned |= {node for node in attributes.stored if group.scores.get(node, -1 if opt_in else 0) < 0}
 
 
-def _add_location(drafts: Drafts, constraint: Element, member: Member, nodes: list[str]) -> None:
+def _add_location(drafts: Drafts, constraint: Element, member: Member, attributes: NodeAttributes) -> None:
     name = drafts.group_of(member.first[0])
-    group, scores = drafts.groups[name], _scores(drafts, constraint, nodes)
+    group = drafts.groups[name]
+    for rule in constraint.all("rule"):
+        role = rule.take("role", constraint.take("role"))
+        if (check := attributes.check_of(rule)) and (role in {"", "Started"} or member.is_online_as(role)):
+            group.need("needs_checks", check)
+            drafts.report.carried(constraint, f"needs_checks of group {name}")
+            drafts.report.left_out(rule, warning("import_ping", name=constraint.title, check=check))
+    scores = _scores(drafts, constraint, attributes)
     for _, score, role in scores:
         # Replicas run on the possible owners. So a ban concerns all copies, and a preference only the primary.
         fits = role in {"", "Started"} if score < 0 else member.is_online_as(role)
         if not fits:
             return leave_out(drafts, constraint, f"the role {role or 'Started'}")
+    for rule in constraint.all("rule"):
+        _add_attributes(drafts, rule, attributes, None if member.replicated else group)
     bans = ", ".join(node for node, score, _ in scores if score < 0)
     if bans and group.members[0] not in member.first:
         drafts.report.differs(constraint, warning("import_wider_ban", name=group.members[0], nodes=bans))
@@ -64,43 +74,42 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, nodes: li
         drafts.report.carried(constraint, f"{setting} of resource {member.first[0]} and its group")
 
 
-def _scores(drafts: Drafts, constraint: Element, nodes: list[str]) -> list[tuple[str, int, str]]:
+def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, group: DraftGroup | None) -> None:
+    """Turn a ban by an attribute into a label of the group. Replicas follow possible owners, so they give no group."""
+    asked, nodes = attributes.asked_by(rule), attributes.nodes_of(rule)
+    if not asked or nodes is None or rule.state == "closed":
+        return
+    if group is not None and (label := attributes.label_of(rule, nodes)):
+        group.need("needs_labels", label)
+        group.unlabelled.update(nodes)
+        result = f"label {label}"
+    else:
+        drafts.report.differs(rule, warning("import_rule_nodes", name=rule.holder, attributes=", ".join(asked)))
+        result = "the names of nodes in possible_owners or preferred_owners"
+    for pair in (pairs[name] for pairs in attributes.stored.values() for name in asked if name in pairs):
+        drafts.report.carried(pair.part, result)
+
+
+def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> list[tuple[str, int, str]]:
     """Return the nodes that a constraint concerns, each with its score and role. Report all other rules."""
     constraint.accept()
     role, rules = constraint.take("role"), constraint.all("rule")
     if not rules:
         node, score = constraint.take("node"), read_score(constraint.take("score"))
-        if node in nodes and score is not None:
+        if node in attributes.stored and score is not None:
             return [(node, score, role)]
         missing = f"node {node}" if score is not None else "a score"
         drafts.report.left_out(constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing))
     found = []
-    for rule in rules:
-        chosen, score = _nodes_of_rule(rule, nodes), read_score(rule.take("score"))
+    for rule in (one for one in rules if one.state != "closed"):
+        chosen, score = attributes.nodes_of(rule), read_score(rule.take("score"))
         if chosen is None or score is None:
             drafts.report.left_out(rule, warning("import_attribute_rule", name=constraint.title))
-        elif not chosen:
+        elif not chosen and not attributes.asked_by(rule):
             drafts.report.left_out(rule, warning("import_constraint_unclear", name=constraint.title, missing="a node"))
         else:
             found += [(node, score, rule.take("role", role)) for node in chosen]
     return found
-
-
-def _nodes_of_rule(rule: Element, nodes: list[str]) -> list[str] | None:
-    """Return the nodes for which a rule holds. Return None if it does more than compare the names of nodes."""
-    combine = {"and": all, "or": any}.get(rule.take("boolean-op", "and"))
-    tests = []
-    for one in rule.children:
-        operation = one.take("operation")
-        kind = one.tag, one.take("attribute"), one.take("type", "string"), one.take("value-source", "literal")
-        if kind != ("expression", "#uname", "string", "literal") or operation not in {"eq", "ne"}:
-            return None
-        tests.append((one.take("value").casefold(), operation == "eq"))
-        one.accept()
-    if combine is None or not tests:
-        return None
-    rule.accept()
-    return [node for node in nodes if combine((node.casefold() == name) == equal for name, equal in tests)]
 
 
 def choose_owners(drafts: Drafts, nodes: list[str]) -> None:

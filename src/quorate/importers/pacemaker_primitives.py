@@ -33,8 +33,10 @@ class Primitive:
 
     def meta(self) -> Pairs:
         """Return the values that tell Pacemaker how to treat the resource."""
-        around = self.element.parent
-        inherited = [around] if around is not None and around.tag != "resources" else []
+        around, inherited = self.element.parent, list[Element]()
+        while around is not None and around.tag != "resources":
+            inherited.append(around)
+            around = around.parent
         return pairs(self._report, "meta_attributes", *self._sources, *inherited, self._defaults)
 
     def operations(self) -> list[Element]:

@@ -70,7 +70,7 @@ def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> N
                 pair.part.accept()
             case "allow-migrate" if pair.truth:
                 report.left_out(pair.part, warning("import_migration", name=made.name))
-            case "ordered" if pair.truth and not replicated:
+            case "ordered" if pair.truth and not replicated and "copies" not in group.settings:
                 report.unneeded(pair.part)
             case "promotable" if pair.truth and replicated:
                 pair.part.accept()
@@ -78,6 +78,10 @@ def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> N
                 report.unneeded(pair.part)
             case "clone-max" if replicated and number is not None:
                 made.set_common(pair.part, "standbys", number - 1)
+            case "clone-max" if number is not None and "copies" in group.settings:
+                report.carried(pair.part, "copies of the group")
+            case "promotable" if pair.truth is False:
+                report.unneeded(pair.part)
             case _:
                 report.left_out(pair.part)
 

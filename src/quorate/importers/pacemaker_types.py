@@ -60,6 +60,18 @@ ADDRESS: Final = Conversion(
     "ip_address",
     {"ip": "address", "ipv6addr": "address", "nic": "network", "cidr_netmask": "prefix_length"},
 )
+ROUTED_ADDRESS: Final = Conversion(
+    "ip_address", {"ip": "address"}, {"nic": ("lo",), "cidr_netmask": ("32", "128")}, {"way": "routed"}
+)
+IN_CLOUDS: Final = {
+    "azure-lb": Conversion("probe_port", {"port": "port"}, defaults={"port": 61000}),
+    "awsvip": Conversion("cloud_address", {"secondary_private_ip": "address"}, defaults={"provider": "aws-private"}),
+    "aws-vpc-move-ip": Conversion(
+        "cloud_address",
+        {"address": "address", "ip": "address", "routing_table": "route_tables"},
+        defaults={"provider": "aws-route"},
+    ),
+}
 FILE_SYSTEM: Final = Conversion(
     "file_system", {"device": "device", "directory": "mount_point", "fstype": "file_system", "options": "options"}
 )
@@ -143,7 +155,8 @@ class NewResource:
     def require_the_rest(self, part: Part) -> None:
         """Report the properties that the type requires, and that the source does not have."""
         for one in self.manifest.properties if self.manifest is not None else ():
-            if one.required and one.name not in (*self.draft.properties, *self.draft.secrets):
+            applies = not one.only_with or self.draft.properties.get(one.only_with[0]) in one.only_with[1]
+            if one.required and applies and one.name not in (*self.draft.properties, *self.draft.secrets):
                 if one.secret:
                     self.need_secret(part, one.name)
                 else:
@@ -215,6 +228,8 @@ def _conversion(agent: str, given: Pairs) -> Conversion | None:
     """Return the type that can take the place of an agent with these parameters."""
     values = {name: pair.value for name, pair in given.items()}
     match agent:
+        case "IPaddr2" if values.get("nic") == "lo" and "lvs_support" not in values:
+            return ROUTED_ADDRESS
         case "IPaddr2" | "IPaddr" | "IPv6addr":
             return ADDRESS
         case "Filesystem" if values.get("fstype") in FILE_SYSTEMS:
@@ -224,7 +239,7 @@ def _conversion(agent: str, given: Pairs) -> Conversion | None:
         case "VirtualDomain" if values.get("hypervisor", LIBVIRT) == LIBVIRT and "config" in values:
             return MACHINE
         case _:
-            return None
+            return IN_CLOUDS.get(agent)
 
 
 def _empty(report: ImportReport, find: FindType, name: str, type_name: str, part: Part) -> NewResource:
@@ -259,7 +274,7 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
         elif target == "options" and (found := _CIFS_PASSWORD.subn(r"\1", value))[1]:
             value = found[0].lstrip(",")
             made.need_secret(pair.part, "password")
-        made.set_property(pair.part, target, value)
+        made.set_property(pair.part, target, [*value.split(",")] if target == "route_tables" else value)
     for pair in given.values():
         if pair.value in conversion.equal.get(pair.name, ()):
             report.unneeded(pair.part)

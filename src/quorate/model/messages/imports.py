@@ -21,17 +21,15 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_attribute_rule": Message(
         "{name} depends on a rule, and was not carried over",
-        cause="Pacemaker can choose values by time, node attributes or other expressions. Quorate has no such rules.",
-        remedy="use preferred_owners, possible_owners, sites or failback windows",
+        cause="Pacemaker can choose values by time, or by attributes that agents set. Quorate has no such rules.",
+        remedy="use checks, labels, preferred_owners, possible_owners, sites or failback windows",
     ),
     "import_check": Message(
-        "the health check of {resource} runs as user {user}, only on the node that has the address, and only warns "
-        "until it has passed once",
-        cause="keepalived runs its scripts on all machines, and skips a machine on which they fail. Quorate moves the "
-        "address first, and checks then. If the check fails there for 10 s, too, the address moves on. A group "
-        "returns by itself to a node on which it has failed only after a restart of that node.",
+        "script {name} runs as user {user} on every node, and no longer removes the address if it fails everywhere",
+        cause="A check moves a group only to a node that passes it. If the script asks for a service that runs only "
+        "beside the address, no other node passes.",
         remedy="check the user and the script. If the script checks a service, consider making this service a "
-        "resource of the group",
+        "resource, in a group with copies or beside the address",
     ),
     "import_circle": Message(
         "{name} was not carried over for {first} and {then}, because they would wait for each other",
@@ -57,10 +55,10 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_copies": Message(
         "{name} runs on several nodes at the same time, and was not carried over",
-        cause="Only PostgreSQL, Redis and a few OCF agents can have replicas in Quorate. Other clones and bundles "
-        "have no equal, for example DRBD, Galera and cluster file systems.",
-        remedy="let systemd start the service on every node; if one copy is enough, add it to the file as a resource. "
-        "Do not start groups that need a DRBD device or a cluster file system",
+        cause="A clone becomes a group with copies only if all its copies are equal, and if this machine has its types "
+        "and they allow copies. Bundles, DRBD, Galera and cluster file systems have no equal.",
+        remedy="if it is only a program, add its systemd unit to a group with copies; if one copy is enough, add it as "
+        "a resource. Do not start groups that need a DRBD device or a cluster file system",
     ),
     "import_domain": Message(
         "virtual machine {name} got the name {domain}, which is only the name of its file",
@@ -254,6 +252,31 @@ PROBLEMS: Final[Messages] = {
         cause="Otherwise, a group could run on both sides of a broken network.",
         remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
+    "import_ping": Message(
+        "{name} has become the check {check}: one answer is enough, and the group keeps running if no node gets one",
+        cause="Pacemaker counts the hosts that answer, and can stop a resource everywhere. A check only moves groups.",
+        remedy="if all hosts must answer, make one check for each host",
+    ),
+    "import_ping_names": Message(
+        "{name} was not carried over, because its host_list is not a list of IP addresses",
+        cause="A check takes no names, because it would fail with the name server.",
+        remedy="write the addresses into host_list, and import the file again",
+    ),
+    "import_route": Message(
+        "route {name} uses the OCF agent Route, so its group needs a watchdog or a fence device to fail over",
+        cause="Quorate has no type of its own for routes, and cannot know what an agent leaves on a lost node.",
+        remedy="install resource-agents. If the route may exist on all nodes, put it there and delete the resource",
+    ),
+    "import_routed": Message(
+        "the addresses of group {name} are routed: they are on lo, and the cloud directs the traffic to them",
+        cause="The group has a resource for a cloud or its load balancer, where ARP does not work.",
+        remedy="check the rights of the nodes in the cloud, and try a move before you rely on it",
+    ),
+    "import_rule_nodes": Message(
+        "{name} asks for the node attributes {attributes}, and has become a fixed list of nodes",
+        cause="A label can only say that a group needs one value of an attribute.",
+        remedy="if you add a node later, check possible_owners and preferred_owners",
+    ),
     "import_recipient": Message(
         "the recipient {recipient} of alert receiver {name} was not carried over",
         cause="Quorate does not tell the program of a receiver who should get the alert.",
@@ -293,24 +316,12 @@ PROBLEMS: Final[Messages] = {
         "script {name} looks for processes, and may fail where it passed before",
         cause="In a shell of keepalived, `pgrep -f` and `ps` can find this shell, so that the script always passes. "
         "Now they do not find it. `ps | grep NAME` still finds its own grep.",
-        remedy="try the command in health_check by hand, both while the service runs and while it is stopped",
+        remedy="try the command of the check by hand, both while the service runs and while it is stopped",
     ),
     "import_script_shell": Message(
         "script {name} uses the syntax of a shell, and Bash will run it",
         cause="Some versions of keepalived give such a command to /bin/sh, and others do not use a shell.",
-        remedy="try the command in health_check by hand",
-    ),
-    "import_script_timing": Message(
-        "script {name} loses its own interval, timeout and fall, because {resource} has one health check for "
-        "all scripts",
-        cause="The check uses the shortest interval, the sum of the timeouts, and the largest number of failures.",
-        remedy="check the health_check settings of the resource",
-    ),
-    "import_script_user": Message(
-        "script {name} was not carried over, because it runs as {user}, and the health check of {resource} as "
-        "another user",
-        cause="A resource has one health check, with one user.",
-        remedy="give the script to another resource of the group as its health_check",
+        remedy="try the command of the check by hand",
     ),
     "import_secret": Message(
         "secret {secret} of {name} was not written to the file",
@@ -331,12 +342,6 @@ PROBLEMS: Final[Messages] = {
         "the instances of group {name} differ in nopreempt or preempt_delay, but a group has one setting",
         cause="The imported group fails back if keepalived let at least one of these instances fail back.",
         remedy="check auto_failback_type and failback_stable_s of the group",
-    ),
-    "import_track_interface": Message(
-        "nothing will watch the interface {interface} for group {name}",
-        cause="An address fails if its own interface loses its link. keepalived can track other interfaces, too.",
-        remedy="add a health_check to an address, such as command:/bin/grep -qx up "
-        "/sys/class/net/{interface}/operstate",
     ),
     "import_twice": Message(
         "resource {name} was not carried over, because another resource has the type {type}",
@@ -366,9 +371,9 @@ PROBLEMS: Final[Messages] = {
         remedy="run a load balancer such as HAProxy as a resource that depends on the address",
     ),
     "import_weight": Message(
-        "a failure of script {name} now takes the address away, and does not only change the priority by {weight}",
-        cause="In keepalived, the address stays if the script fails on all machines. In Quorate, no node has it then.",
-        remedy="if the address must stay in any case, delete the script from health_check",
+        "a failure of {name} now moves the address, and does not only change the priority by {weight}",
+        cause="Checks have no weights. The address moves to a node that passes all checks, and stays if none does.",
+        remedy="if this failure alone must not move the address, delete the check from needs_checks",
     ),
     "import_wider_ban": Message(
         "resource {name} can no longer run on {nodes}, because another resource of its group may not run there",

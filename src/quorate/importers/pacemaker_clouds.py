@@ -1,0 +1,25 @@
+"""Give the groups that have a resource of a cloud their routed addresses."""
+
+from __future__ import annotations
+
+from quorate.importers.drafts import DraftResource, Drafts
+from quorate.model.problems import warning
+
+
+def route_addresses(drafts: Drafts) -> None:
+    """Let the addresses of these groups do without ARP, and add those that an agent has put on the node by itself."""
+    for name, group in drafts.groups.items():
+        members = {member: drafts.resources[member] for member in group.members}
+        if not any(one.type in {"cloud_address", "probe_port"} for one in members.values()):
+            continue
+        addresses = [one for one in members.values() if one.type == "ip_address"]
+        for one in addresses:
+            one.properties = {"address": one.properties.get("address"), "way": "routed"}
+        for member, one in members.items():
+            address = one.properties.get("address")
+            if one.type == "cloud_address" and all(other.properties["address"] != address for other in addresses):
+                added = drafts.resource_names.invent(f"{member}-address")
+                drafts.resources[added] = DraftResource("ip_address", {"address": address, "way": "routed"})
+                group.members.append(added)
+                one.depends_on.append(added)
+        drafts.report.differs(group.source, warning("import_routed", name=name))

@@ -1,0 +1,132 @@
+"""Find out what the rules of location constraints mean, and turn the agent ping into a check.
+
+A rule can ask for the name of a node, for the attributes that the CIB gives to nodes, and for the attribute that ping
+sets. Other attributes exist only while Pacemaker runs, so rules that ask for them are not understood.
+"""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from quorate.importers.cib_tree import Element
+from quorate.importers.cib_values import ALWAYS, Pairs, read_score
+from quorate.importers.drafts import Drafts, milliseconds, usable_name, whole_number
+from quorate.importers.pacemaker_primitives import Primitive
+from quorate.model.base import MutableState
+from quorate.model.checks import read_target
+from quorate.model.problems import warning
+from quorate.schema.checks import CheckSettings
+
+_COMPARISONS: Final[dict[str, Callable[[Any, Any], bool]]] = {
+    **{name: getattr(operator, name) for name in ("eq", "ne", "lt", "gt")},
+    "lte": operator.le,
+    "gte": operator.ge,
+}
+_TUNING: Final = ("attempts", "timeout", "interval", "debug")
+"""The parameters of ping for which a check has its own values."""
+
+
+class NodeAttributes(MutableState):
+    """What rules can ask about the nodes."""
+
+    stored: dict[str, Pairs]
+    """The attributes in the CIB, by node."""
+    pings: dict[str, tuple[str, int]] = {}
+    """For each attribute of ping: its check, and its value if all hosts answer."""
+    labels: dict[str, list[str]] = {}
+    """The labels that groups need, each with its nodes."""
+
+    def add_ping(self, drafts: Drafts, element: Element, primitive: Primitive) -> None:
+        """Add the check for the agent ping. `element` is the primitive, or the clone around it."""
+        report, given = drafts.report, primitive.parameters()
+        hosts = given["host_list"].value.replace(",", " ").split() if "host_list" in given else []
+        targets = tuple(f"ping://{host}" for host in hosts if read_target(f"ping://{host}"))
+        if len(targets) < len(hosts) or not hosts:
+            report.left_out(element, warning("import_ping_names", name=element.title))
+            return
+        name = drafts.check_names.keep(primitive.id, report, primitive.element)
+        factor = whole_number(given["multiplier"].value) if "multiplier" in given else 1
+        delay_ms = milliseconds(given["dampen"].value) if "dampen" in given else None
+        usual = CheckSettings()
+        failures = min(max((delay_ms or 0) // usual.interval_ms, usual.failures), 100)
+        drafts.checks[name] = CheckSettings(targets=targets, failures=failures)
+        self.pings[given["name"].value if "name" in given else "pingd"] = name, (factor or 1) * len(hosts)
+        for pair in (*given.values(), *primitive.meta().values()):
+            if pair.name in {"host_list", "name", "multiplier", "dampen"}:
+                pair.part.accept()
+            elif pair.name in {*_TUNING, "interleave", "globally-unique"} or pair.value == "Started":
+                report.unneeded(pair.part)
+        for operation in primitive.operations():
+            report.unused(operation, f"which check {name} does not need")
+        element.accept()
+        report.carried(primitive.element, f"check {name}")
+
+    def check_of(self, rule: Element) -> str:
+        """Return the check that a rule stands for: on every node, it prefers answers to ping. Otherwise return ""."""
+        for attribute, (check, best) in self.pings.items():
+            if rule.take("score-attribute") == attribute:
+                sign, wanted = 1, {(False, True), (True, True)}
+            else:
+                sign = read_score(rule.take("score")) or 0
+                wanted = {(False, True) if sign > 0 else (True, False)}
+            found = {
+                (self._holds(rule, node, {attribute: "0"}), self._holds(rule, node, {attribute: str(best)}))
+                for node in self.stored
+            }
+            if sign and found <= wanted:
+                return check
+        return ""
+
+    def nodes_of(self, rule: Element) -> list[str] | None:
+        """Return the nodes for which a rule holds. Return None if the CIB alone does not say that."""
+        found = {node: self._holds(rule, node, {}) for node in self.stored}
+        return None if None in found.values() else [node for node, holds in found.items() if holds]
+
+    def asked_by(self, rule: Element) -> list[str]:
+        """Return the names of the stored attributes that a rule asks for."""
+        asked = {one.take("attribute") for one in rule.walk() if one.tag == "expression"}
+        return sorted(name for name in asked if any(name in pairs for pairs in self.stored.values()))
+
+    def label_of(self, rule: Element, banned: list[str]) -> str:
+        """Return the label, if a rule bans exactly the nodes that lack one value of an attribute. Else return ""."""
+        allowed = [node for node in self.stored if node not in banned]
+        for one in rule.all("expression") if read_score(rule.take("score")) == -ALWAYS else ():
+            name, value = one.take("attribute"), one.take("value").casefold()
+            nodes = [n for n, pairs in self.stored.items() if name in pairs and pairs[name].value.casefold() == value]
+            label = usable_name(f"{name}-{value}")
+            if nodes and nodes == allowed and self.labels.setdefault(label, nodes) == nodes:
+                return label
+        return ""
+
+    def _holds(self, rule: Element, node: str, more: Mapping[str, str]) -> bool | None:
+        combine = {"and": all, "or": any}.get(rule.take("boolean-op", "and"))
+        values = {name: pair.value for name, pair in self.stored[node].items()} | {"#uname": node, "#kind": "cluster"}
+        known = {*values, *more, *self.asked_by(rule)}
+        results = [
+            self._holds(one, node, more) if one.tag == "rule" else _compare(one, {**values, **more}, known)
+            for one in rule.children
+        ]
+        rule.accept()
+        return None if combine is None or not results or None in results else combine(results)
+
+
+def _compare(expression: Element, values: Mapping[str, str], known: set[str]) -> bool | None:
+    """Return the result of an expression. As in Pacemaker, a missing value is less than every other."""
+    name, operation, wanted = (expression.take(word) for word in ("attribute", "operation", "value"))
+    kind = expression.take("type", "string" if operation in {"eq", "ne"} else "integer")
+    is_plain = expression.tag == "expression" and expression.take("value-source", "literal") == "literal"
+    if not is_plain or name not in known or kind not in {"string", "integer", "number"}:
+        return None
+    expression.accept()
+    if operation in {"defined", "not_defined"}:
+        return (name in values) == (operation == "defined")
+    if (compare := _COMPARISONS.get(operation)) is None:
+        return None
+    if name not in values:
+        return compare(0, 1)
+    if kind == "string":
+        return compare(values[name].casefold(), wanted.casefold())
+    numbers = whole_number(values[name]), whole_number(wanted)
+    return None if None in numbers else compare(*numbers)
