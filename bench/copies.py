@@ -111,10 +111,10 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
         run(lab, "client", "nft", rule)
         scenario.wait_online(began_s)
         entries = failover_phases.read(lab.folder, began_s)
-        verdict_s = next(one.at_s for one in entries if one.machine == node and one.event.startswith("check"))
-        losses.append(1000 * (next(one.at_s for one in entries if one.event == "group online") - verdict_s))
+        result_s = next(one.at_s for one in entries if one.machine == node and one.event.startswith("check"))
+        losses.append(1000 * (next(one.at_s for one in entries if one.event == "group online") - result_s))
         run(lab, "client", "nft", "flush chain ip t c")
-    report_runs("lost gateway, from the verdict until the group is online", losses, "ms", GATEWAY_MS)
+    report_runs("lost gateway, from the result until the group is online", losses, "ms", GATEWAY_MS)
 
 
 def measure_keepalived(scenario: Scenario, runs: int) -> None:

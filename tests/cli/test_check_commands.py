@@ -12,7 +12,7 @@ from in_memory.command_line import CommandLine, command_line
 from quorate.cli.exit_statuses import Exit
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.checks import Verdict
+from quorate.model.checks import CheckReport
 from quorate.model.records import Put
 from quorate.model.resources.workload import Assignment
 
@@ -49,7 +49,7 @@ def test_wrong_check_is_refused_with_all_its_problems(cli: CommandLine) -> None:
         assert part in text
     assert "there are no checks" in cli.run("check", "list")
     cli.run("check", "create", "gateway", "ping://192.0.2.1", "--interval", "500ms")
-    cli.run("check", "set", "gateway", "http://192.0.2.1/?a=b", "failures=4")
+    cli.run("check", "set", "gateway", "--target", "http://192.0.2.1/?a=b", "failures=4")
     assert checks(cli) == {"gateway": 4}
     assert "http://192.0.2.1/?a=b" in cli.run("check", "show", "gateway")
     cli.run("group", "create", "web")
@@ -65,9 +65,9 @@ def test_failed_check_is_shown_with_its_error(cli: CommandLine) -> None:
     cli.run("group", "create", "web")
     cli.run("group", "set", "web", "needs_checks=gateway")
     view = cli.world.view
-    failed = Verdict(incarnation=view.authority.members[1].record.incarnation, state="failed", problem="no echo")
+    failed = CheckReport(incarnation=view.authority.members[1].record.incarnation, state="failed", problem="no echo")
     cli.do(cli.world.store.commit([], [Put(keys.fact_check(1, "gateway"), encode(failed))]))
-    cli.run("group", "create", "later")  # its answer comes when the replica has the verdict
+    cli.run("group", "create", "later")  # its answer comes when the replica has the result
     for words in (("check", "list"), ("check", "show", "gateway"), ("explain", "group", "web")):
         assert "no echo" in " ".join(cli.run(*words).split())
     assert "check_fails" in {one["code"] for one in json.loads(cli.run("status", "--json"))["problems"]}
@@ -99,7 +99,7 @@ def test_checks_are_in_files_in_the_history_and_in_backups(cli: CommandLine, tmp
     cli.run("check", "set", "gateway", "--failures", "7")
     undo(cli)
     assert checks(cli) == {"gateway": 5}
-    cli.run("cluster", "backup", str(backup))
+    cli.run("cluster", "backup", "--to", str(backup))
     file.write_text("managed_by: site\ngroups: {web: {}}")
     cli.run("apply", "-f", str(file))
     assert checks(cli) == {}

@@ -105,7 +105,7 @@ def test_every_command_that_only_reads_is_tried() -> None:
 
 def test_every_query_shows_its_objects_as_text_and_as_json(line: CommandLine) -> None:
     world = line.world
-    for change in CHANGES:
+    for change in (*CHANGES, "check create gateway ping://192.0.2.1"):
         line.run(*shlex.split(change))
     call = FenceAttempt(at="2027-01-15T08:00:00Z", device="pdu", action="off", succeeded=True, duration_ms=9, by=1)
     incident = Incident(

@@ -26,7 +26,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.checks import CheckSpec, Verdict
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.common_properties import CLUSTER, GROUP, NODE, RESOURCE
 from quorate.model.membership import FormingRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
@@ -172,14 +172,14 @@ class GroupStage(Stage):
     def new_check(self, name: str) -> Iterable[str]:
         """Create the check, or change it. Every node that is up passes it."""
         self.cluster.put(keys.SPEC_CHECK + name, CheckSpec(name=name))
-        return [line for node in self.cluster.view.authority.up() for line in self.verdict(f"n{node}", name, "passed")]
+        return [line for node in self.cluster.view.authority.up() for line in self.result(f"n{node}", name, "passed")]
 
-    def verdict(self, name: str, check: str, state: str) -> Iterable[str]:
+    def result(self, name: str, check: str, state: str) -> Iterable[str]:
         """The node has seen everything that was written before."""
         node, view = self._number(name), self.cluster.view
-        known = view.verdicts.get(check, {}).get(node)
+        known = view.check_reports.get(check, {}).get(node)
         since = (known.record.failing_since_revision if known is not None else 0) or view.position.revision
-        made = Verdict(incarnation=self.cluster.incarnation(node), state="passed")
+        made = CheckReport(incarnation=self.cluster.incarnation(node), state="passed")
         if state == "passed":
             made = replace(made, tried_at_revision=view.position.revision)
         else:
@@ -440,7 +440,7 @@ class GroupStage(Stage):
         Verb("{kind} {name} is put {state} maintenance", maintain),
         Verb("{count} nodes", nodes),
         Verb("check {name}", new_check),
-        Verb("{name} reports the check {check} as {state}", verdict),
+        Verb("{name} reports the check {check} as {state}", result),
         Verb("node {name}", new_node),
         Verb("node {name} {rest...}", new_node),
         Verb("the cluster has {rest...}", cluster_set),

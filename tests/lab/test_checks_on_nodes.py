@@ -27,7 +27,7 @@ def needing(cluster: Cluster, target: str = "", *options: str) -> Iterator[float
         cli(1, "check", "create", "needed", target, "--interval", "500ms", "--time-limit", "1s", *options)
         try:
             cli(1, "group", "set", GROUP, "needs_checks=needed")
-            until_verdicts(cluster, "passed", *NODES)
+            until_results(cluster, "passed", *NODES)
             yield boot_time_s()
         finally:
             cli(1, "group", "set", GROUP, "needs_checks=")
@@ -35,11 +35,11 @@ def needing(cluster: Cluster, target: str = "", *options: str) -> Iterator[float
             find_gateway(cluster, *NODES)
 
 
-def until_verdicts(cluster: Cluster, state: str, *nodes: str) -> None:
+def until_results(cluster: Cluster, state: str, *nodes: str) -> None:
     def holds() -> bool:
-        verdicts = cluster.read_json("node1", "check", "show", "needed")["nodes"]
-        assert isinstance(verdicts, list)
-        return all(one["state"] == state for one in verdicts if one["node"] in nodes)
+        results = cluster.read_json("node1", "check", "show", "needed")["nodes"]
+        assert isinstance(results, list)
+        return all(one["state"] == state for one in results if one["node"] in nodes)
 
     until(f"the check is {state} on {nodes}", holds)
 
@@ -68,10 +68,10 @@ def test_nothing_moves_if_all_nodes_lose_the_gateway(three_machines: Cluster) ->
     cluster = three_machines
     with needing(cluster, "", "--recovery", "3s") as began_s:
         lose_gateway(cluster, PREFERRED_NODE, *cluster.others(PREFERRED_NODE))
-        until_verdicts(cluster, "failed", *NODES)
+        until_results(cluster, "failed", *NODES)
         cluster.until_cluster_had_its_chance(*NODES)
         find_gateway(cluster, *cluster.others(PREFERRED_NODE), PREFERRED_NODE)
-        until_verdicts(cluster, "passed", *NODES)
+        until_results(cluster, "passed", *NODES)
         cluster.until_cluster_had_its_chance(*NODES)
         assert cluster.owners_since(began_s) == []
 
@@ -85,7 +85,7 @@ def test_group_does_not_return_to_nodes_that_have_just_lost_the_gateway(three_ma
             owners.append(cluster.until_answering(*(node for node in NODES if node not in owners)))
             find_gateway(cluster, owners[-2])
         lose_gateway(cluster, owners[-1])
-        until_verdicts(cluster, "failed", owners[-1])
+        until_results(cluster, "failed", owners[-1])
         cluster.until_cluster_had_its_chance(*NODES)
         assert cluster.owners_since(began_s) == owners[1:]
 

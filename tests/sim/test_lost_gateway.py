@@ -9,15 +9,15 @@ from simulator.options import Options
 from simulator.run import judge
 from simulator.world import World
 
-from quorate.core import verdicts
+from quorate.core import check_judge
 from quorate.core.failover import failed_check
-from quorate.model.checks import VerdictState
+from quorate.model.checks import CheckState
 
 pytestmark = pytest.mark.no_cover
 
 LOSS_S, RETURN_S = 11.0, 16.0
-VERDICT_S = CHECK.failures * CHECK.timeout_ms / 1000
-"""The shortest time from the loss of the gateway to the failed verdict."""
+FAILING_S = CHECK.failures * CHECK.timeout_ms / 1000
+"""The shortest time from the loss of the gateway to the failed result."""
 
 
 def started(seed: int) -> tuple[World, Gateway]:
@@ -32,11 +32,11 @@ def moves_after_common_loss(seed: int) -> int:
     world, gateway = started(seed)
     before = gateway.assignments()
     for node in world.nodes:
-        gateway.lose(node, LOSS_S + world.chance.uniform(0.0, 0.9 * VERDICT_S))
-        gateway.find(node, RETURN_S + world.chance.uniform(0.0, 0.9 * VERDICT_S))
+        gateway.lose(node, LOSS_S + world.chance.uniform(0.0, 0.9 * FAILING_S))
+        gateway.find(node, RETURN_S + world.chance.uniform(0.0, 0.9 * FAILING_S))
     world.run(until=RETURN_S)
     assert world.nodes[1].service.loop is not None
-    assert [one.record.state for one in world.nodes[1].service.loop.view.verdicts[CHECK.name].values()] == [
+    assert [one.record.state for one in world.nodes[1].service.loop.view.check_reports[CHECK.name].values()] == [
         "failed"
     ] * 3
     world.run()
@@ -55,22 +55,22 @@ def test_groups_move_for_nothing_without_a_new_try_on_the_target(monkeypatch: py
 
 
 def test_groups_move_for_nothing_if_a_recovering_node_counts_as_failed(monkeypatch: pytest.MonkeyPatch) -> None:
-    right = verdicts.CheckJudge._state
+    right = check_judge.CheckJudge._state
 
-    def broken(judge: verdicts.CheckJudge, now_s: float) -> VerdictState | None:
+    def broken(judge: check_judge.CheckJudge, now_s: float) -> CheckState | None:
         return "failed" if (state := right(judge, now_s)) == "recovering" else state
 
-    monkeypatch.setattr(verdicts.CheckJudge, "_state", broken)
+    monkeypatch.setattr(check_judge.CheckJudge, "_state", broken)
     assert any(map(moves_after_common_loss, range(5)))
 
 
 @pytest.mark.parametrize("seed", first(1, range(20)))
-def test_group_leaves_its_node_once_within_a_second_after_the_verdict(seed: int) -> None:
+def test_group_leaves_its_node_once_within_a_second_after_the_result(seed: int) -> None:
     world, gateway = started(seed)
     before = gateway.assignments()
     owner = before["g2"].owner
     gateway.lose(owner, LOSS_S)
-    world.run(until=LOSS_S + CHECK.interval_ms / 1000 + VERDICT_S + 1.0)
+    world.run(until=LOSS_S + CHECK.interval_ms / 1000 + FAILING_S + 1.0)
     assert gateway.assignments()["g2"].owner != owner
     assert not world.offline_groups()
     world.run()

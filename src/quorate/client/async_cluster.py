@@ -128,7 +128,7 @@ class AsyncCluster:
         return (await self.fetch(NodeList, "nodes")).nodes
 
     async def checks(self) -> tuple[CheckView, ...]:
-        """Return all checks, with the verdict of each node."""
+        """Return all checks, with the result of each node."""
         return (await self.fetch(CheckList, "checks")).checks
 
     async def groups(self, *, text: str = "", after: str = "", limit: int | None = None) -> tuple[GroupView, ...]:

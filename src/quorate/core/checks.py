@@ -1,4 +1,4 @@
-"""Say what the verdicts of checks and the labels of nodes mean for a group (decision 0252).
+"""Say what the results of checks and the labels of nodes mean for a group (decision 0252).
 
 A label is a hard rule. A check only sorts the nodes, so it can never leave a group without a node.
 """
@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
-from quorate.model.checks import Verdict
+from quorate.model.checks import CheckReport
 from quorate.model.resources.workload import GroupSpec, Reason
 
 _RANKS: Final = {"check_awaited": 1, "check_recovering": 1, "check_failed": 2}
@@ -23,18 +23,18 @@ def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reas
     return None if lacking is None else Reason(code="label_missing", node=node, subject=lacking)
 
 
-def verdict_of(view: ClusterView, check: str, node: int) -> Known[Verdict] | None:
-    """Return the verdict of a node that is up; None if it has none for its incarnation and the present settings."""
+def check_report(view: ClusterView, check: str, node: int) -> Known[CheckReport] | None:
+    """Return the result of a node that is up; None if it has none for its incarnation and the present settings."""
     spec, member = view.checks.get(check.casefold()), view.authority.members.get(node)
-    known = view.verdicts.get(check.casefold(), {}).get(node)
+    known = view.check_reports.get(check.casefold(), {}).get(node)
     if spec is None or member is None or known is None or known.revision < spec.revision:
         return None
     return known if (member.record.state, member.record.incarnation) == ("up", known.record.incarnation) else None
 
 
-def failed_verdicts(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Known[Verdict]]:
-    """Return the verdicts of those checks of the group that have failed on the node, by check."""
-    found = ((check, verdict_of(view, check, node)) for check in group.needs_checks)
+def failed_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Known[CheckReport]]:
+    """Return the results of those checks of the group that have failed on the node, by check."""
+    found = ((check, check_report(view, check, node)) for check in group.needs_checks)
     return {check: known for check, known in found if known is not None and known.record.state == "failed"}
 
 
@@ -42,7 +42,7 @@ def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | N
     """Return the worst reason why the node does not pass all checks of the group; None if it passes all."""
     found: list[Reason] = []
     for check in group.needs_checks:
-        known = verdict_of(view, check, node)
+        known = check_report(view, check, node)
         if known is None:
             found.append(Reason(code="check_awaited", node=node, subject=check))
         elif known.record.state == "recovering":
@@ -55,7 +55,7 @@ def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | N
 def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
     """Return 0 if the node passes all checks of the group, 2 if one has failed, and otherwise 1.
 
-    A node without a verdict keeps its groups. Otherwise the first node that reports after a cold start would get all.
+    A node without a result keeps its groups. Otherwise the first node that reports after a cold start would get all.
     """
     found, known = check_obstacle(view, group, node), view.assignments.get(group.id)
     if found is None or (found.code == "check_awaited" and known is not None and known.record.owner == node):

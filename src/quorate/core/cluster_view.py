@@ -17,7 +17,7 @@ from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
 from quorate.model.base import Damaged, decode
-from quorate.model.checks import CheckSpec, Verdict
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.cluster_certificate import ClusterCertificate
 from quorate.model.drills import Drill
 from quorate.model.fault_domains import FaultDomainTree
@@ -94,7 +94,7 @@ class ClusterView:
         self.alerts: dict[str, Known[Alert]] = {}
         self.checks: dict[str, Known[CheckSpec]] = {}
         """The checks, by name in lower case."""
-        self.verdicts: dict[str, dict[int, Known[Verdict]]] = {}
+        self.check_reports: dict[str, dict[int, Known[CheckReport]]] = {}
         """What each node has last reported about a check, by check and node. `core.checks` says what is still valid."""
         self.fence_devices: dict[str, Known[FenceDevice]] = {}
         self.fence_histories: dict[int, Known[FenceHistory]] = {}
@@ -255,8 +255,8 @@ class ClusterView:
                 self._touch_group_of(resource)
             elif rest.startswith("check/"):
                 check = rest.removeprefix("check/")
-                verdict = None if value is None else Known(decode(value, Verdict, key), revision)
-                _replace_entry(self.verdicts, check, int(node), verdict)
+                result = None if value is None else Known(decode(value, CheckReport, key), revision)
+                _replace_entry(self.check_reports, check, int(node), result)
                 self.touched.update(group for group, known in self.groups.items() if known.record.needs_checks)
             elif rest == "quorum":
                 put(self.quorum_facts, int(node), QuorumFact)

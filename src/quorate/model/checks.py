@@ -1,4 +1,4 @@
-"""Defines checks, which every node runs to learn if it is a good place for groups, and their verdicts (decision 0252).
+"""Defines checks, which every node runs to learn if it is a good place for groups, and their results (decision 0252).
 
 A check belongs to the cluster, and asks about the node: does it reach its gateway, has it free space? A health check
 (`resources.health_check`) belongs to a resource, and asks about that resource.
@@ -22,7 +22,7 @@ RANGES: Final = {
 }
 """The smallest and the largest value that each number in the settings of a check can have."""
 
-VerdictState = Literal["passed", "failed", "recovering"]
+CheckState = Literal["passed", "failed", "recovering"]
 """*recovering*: the check had failed, and succeeds again, but not for long enough. Such a node keeps its groups, and
 other nodes come first for new ones."""
 
@@ -44,16 +44,16 @@ class CheckSpec(Value, frozen=True, kw_only=True):
     recovery_ms: int = 60_000
 
 
-class Verdict(Value, frozen=True, kw_only=True):
+class CheckReport(Value, frozen=True, kw_only=True):
     """What one node reports about one check. It is valid for one incarnation, and until the check is changed."""
 
     incarnation: str
-    state: VerdictState
+    state: CheckState
     problem: str = ""
     """The error because of which the check has failed. Empty if it has passed."""
     tried_at_revision: int = 0
     """The revision of the database that the node had seen before a try that succeeded. So this try began after all
-    verdicts up to this revision. 0: a try has failed since."""
+    results up to this revision. 0: a try has failed since."""
     failing_since_revision: int = 0
     """The revision of the database that the node had seen when the check stopped passing. 0: the check has passed."""
     at_s: float = 0.0

@@ -177,7 +177,7 @@ def fact_replica(node: int, resource: str) -> str:
 
 
 def fact_check(node: int, check: str) -> str:
-    """Return the key of a node's verdict about a check."""
+    """Return the key of a node's result about a check."""
     return f"{FACT}{node}/check/{check.casefold()}"
 
 

@@ -1,4 +1,4 @@
-"""Turns checks and their verdicts into pages."""
+"""Turns checks and their results into pages."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView
 
 MOST_NAMES: Final = 5
-"""More nodes with the same verdict are only counted."""
+"""More nodes with the same result are only counted."""
 
 
 def checks_table(found: CheckList) -> Table:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.checks import VerdictState
+from quorate.model.checks import CheckState
 from quorate.schema.objects import AsOf
 
 
@@ -45,21 +45,21 @@ class CheckChange(Value, frozen=True, kw_only=True):
     managed_by: str | None = None
 
 
-class VerdictView(Value, frozen=True, kw_only=True):
-    """Shows what one node says about a check. *unknown*: the node is down, or has no verdict yet."""
+class CheckOnNode(Value, frozen=True, kw_only=True):
+    """Shows what one node says about a check. *unknown*: the node is down, or has no result yet."""
 
     node: str
-    state: VerdictState | Literal["unknown"]
+    state: CheckState | Literal["unknown"]
     since: str = ""
     problem: str = ""
     """The error because of which the check has failed."""
 
 
 class CheckView(NewCheck, frozen=True, kw_only=True):
-    """Shows a check, the groups that need it, and the verdict of each node."""
+    """Shows a check, the groups that need it, and the result of each node."""
 
     groups: tuple[str, ...] = ()
-    nodes: tuple[VerdictView, ...] = ()
+    nodes: tuple[CheckOnNode, ...] = ()
 
 
 class CheckList(Value, frozen=True, kw_only=True):

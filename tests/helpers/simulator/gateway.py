@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.verdicts import CheckJudge
+from quorate.core.check_judge import CheckJudge
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.checks import CheckSpec
@@ -51,9 +51,9 @@ class Gateway:
 
         def end() -> None:
             judge.end_try(problem, world.now, world.now)
-            if (verdict := judge.news()) is not None:
+            if (result := judge.news()) is not None:
                 world.store.commit(
-                    node, (), [Put(keys.fact_check(node, CHECK.name), encode(verdict))], lambda _, sure: None
+                    node, (), [Put(keys.fact_check(node, CHECK.name), encode(result))], lambda _, sure: None
                 )
             self._pause(node, judge, then_s)
 

@@ -1,4 +1,4 @@
-"""A node tries the targets of its checks, and reports a verdict only if the cluster needs to know (decision 0252)."""
+"""A node tries the targets of its checks, and reports a result only if the cluster needs to know (decision 0252)."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
 
 from decisions.small_cluster import SmallCluster
-from quorate.core.verdicts import CheckJudge
+from quorate.core.check_judge import CheckJudge
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.checks import CheckSpec, Verdict
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, Put
 from quorate.node.tasks.check_targets import CheckTargets
 from quorate.node.tasks.checks import CheckTask
@@ -78,15 +78,15 @@ class Node:
         self.now_s = 0.0
 
     def written(self, tries: str) -> str:
-        """Return the first letter of the verdict that is written after each try. `+` succeeds, and `-` fails."""
+        """Return the first letter of the result that is written after each try. `+` succeeds, and `-` fails."""
         letters = ""
-        for result in tries:
+        for sign in tries:
             self.now_s += 2.0
             self.judge.begin_try()
-            self.judge.end_try("no answer" if result == "-" else "", self.now_s, self.now_s)
-            if (verdict := self.judge.news()) is not None:
-                self.cluster.put(keys.fact_check(1, "c"), verdict)
-            letters += verdict.state[0] if verdict is not None else "."
+            self.judge.end_try("no answer" if sign == "-" else "", self.now_s, self.now_s)
+            if (result := self.judge.news()) is not None:
+                self.cluster.put(keys.fact_check(1, "c"), result)
+            letters += result.state[0] if result is not None else "."
         return letters
 
 
@@ -102,7 +102,7 @@ class Node:
         (0, "---+++++", "..fr...p"),
     ],
 )
-def test_verdict_is_written_only_when_it_changes(recovery_ms: int, tries: str, written: str) -> None:
+def test_result_is_written_only_when_it_changes(recovery_ms: int, tries: str, written: str) -> None:
     assert Node(CheckSpec(name="c", recovery_ms=recovery_ms)).written(tries) == written
 
 
@@ -110,7 +110,7 @@ def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_
     node = Node(CheckSpec(name="c"))
     assert node.written("++") == "p."
     node.judge.begin_try()
-    node.cluster.put(keys.fact_check(2, "c"), Verdict(incarnation=node.cluster.incarnation(2), state="failed"))
+    node.cluster.put(keys.fact_check(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed"))
     node.judge.end_try("", 5.0, 5.0)
     assert (node.judge.news(), node.judge.is_asked()) == (None, True), "this try began before the failure"
     assert node.written("++--+") == "p.p.p"
@@ -124,7 +124,7 @@ def test_restart_of_the_service_does_not_end_a_failure() -> None:
     assert node.written("-+") == ".r"
 
 
-async def test_task_reports_verdicts_tries_at_once_if_asked_and_forgets_deleted_checks(tmp_path: Path) -> None:
+async def test_task_reports_results_tries_at_once_if_asked_and_forgets_deleted_checks(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world, asyncio.TaskGroup() as group:
         view, task = world.view, CheckTask(GivenContext(world.view, world.store))
         other = next(node for node in view.authority.up() if node != 1)
@@ -133,7 +133,7 @@ async def test_task_reports_verdicts_tries_at_once_if_asked_and_forgets_deleted_
             async with asyncio.timeout(30.0):
                 while True:
                     task.changed(None)
-                    own = known.record if (known := view.verdicts.get("c", {}).get(1)) is not None else None
+                    own = known.record if (known := view.check_reports.get("c", {}).get(1)) is not None else None
                     if own.state == state and own.tried_at_revision >= revision if own else state is None:
                         return
                     await asyncio.sleep(0.01)
@@ -142,7 +142,7 @@ async def test_task_reports_verdicts_tries_at_once_if_asked_and_forgets_deleted_
         spec = CheckSpec(name="C", targets=(f"free:{tmp_path}:1B",), interval_ms=3_600_000, failures=1)
         await world.store.commit([], [Put(keys.SPEC_CHECK + "c", encode(spec))])
         await until("passed")
-        failed = Verdict(incarnation=view.authority.members[other].record.incarnation, state="failed")
+        failed = CheckReport(incarnation=view.authority.members[other].record.incarnation, state="failed")
         done = await world.store.commit([], [Put(keys.fact_check(other, "c"), encode(failed))])
         await until("passed", done.position.revision)
         spec = CheckSpec(name="C", targets=("link:missing0",), failures=1)

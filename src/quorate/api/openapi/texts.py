@@ -50,6 +50,7 @@ TAGS: Final = (
     _tag("quorum", "Which part of the cluster may go on after a failure."),
     _tag("networks", "Networks, network interfaces, and the paths between nodes.", "interfaces", "paths"),
     _tag("fence", "Fence devices, which switch silent nodes off."),
+    _tag("checks", "What every node tests about itself, so that groups leave failing nodes."),
     _tag("alerts", "Messages about problems, and who gets them.", "alert-receivers"),
     _tag("forecast", "What would happen after a failure, and drills.", "what-if", "drills"),
     _tag("history", "Past changes and failures, and the availability of groups.", "incidents", "availability"),

@@ -83,7 +83,7 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
 
 @check.command("set")
 @click.argument("name", metavar="CHECK")
-@click.argument("targets", metavar="[TARGET...]", nargs=-1)
+@click.option("--target", "targets", metavar="TARGET", multiple=True, help="New target of the check. Can be repeated.")
 @_settings
 @changes
 def change(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same
@@ -130,7 +130,7 @@ def list_checks(session: Session) -> None:
 @click.argument("name", metavar="CHECK")
 @reads
 def show(session: Session, name: str) -> None:
-    r"""Show the settings of a check, and the verdict of each node.
+    r"""Show the settings of a check, and the result of each node.
 
     \b
     Example:

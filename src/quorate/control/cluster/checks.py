@@ -8,7 +8,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import as_of, utc_text
-from quorate.core.checks import groups_that_need, verdict_of
+from quorate.core.checks import check_report, groups_that_need
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -17,7 +17,7 @@ from quorate.model.checks import RANGES, CheckSpec, read_target
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.model.resources.health_check import CommandCheck
-from quorate.schema.checks import CheckChange, CheckList, CheckSettings, CheckView, NewCheck, VerdictView
+from quorate.schema.checks import CheckChange, CheckList, CheckOnNode, CheckSettings, CheckView, NewCheck
 
 MOST_CHECKS: Final = 64
 MOST_TARGETS: Final = 16
@@ -75,7 +75,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
 def change_check(
     view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
 ) -> Change[ChangeResult]:
-    """Change the settings of a check. Every node then forgets its verdict, but keeps its groups."""
+    """Change the settings of a check. Every node then forgets its result, but keeps its groups."""
     spec = find_check(view, name)
     changed = replace(spec, **settings_of(request))
     if problems := check_problems(changed):
@@ -109,24 +109,24 @@ def find_check(view: ClusterView, name: str) -> CheckSpec:
 
 
 def list_checks(context: Context) -> CheckList:
-    """Return all checks, with the verdict of each node."""
+    """Return all checks, with the result of each node."""
     return CheckList(
         as_of=as_of(context), checks=tuple(show_check(context, name) for name in sorted(context.view.checks))
     )
 
 
 def show_check(context: Context, name: str) -> CheckView:
-    """Return one check, with the verdict of each node. Raises Refused if there is none with this name."""
+    """Return one check, with the result of each node. Raises Refused if there is none with this name."""
     view, spec = context.view, find_check(context.view, name)
-    nodes = tuple(_verdict(view, name, node) for node in sorted(view.nodes))
+    nodes = tuple(_result(view, name, node) for node in sorted(view.nodes))
     return CheckView(name=spec.name, groups=groups_that_need(view, name), nodes=nodes, **settings_of(spec))
 
 
-def _verdict(view: ClusterView, check: str, node: int) -> VerdictView:
-    known, name = verdict_of(view, check, node), node_name(view, node)
+def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:
+    known, name = check_report(view, check, node), node_name(view, node)
     if known is None:
-        return VerdictView(node=name, state="unknown")
-    return VerdictView(
+        return CheckOnNode(node=name, state="unknown")
+    return CheckOnNode(
         node=name, state=known.record.state, since=utc_text(known.record.at_s), problem=known.record.problem
     )
 
@@ -135,8 +135,8 @@ def failing_checks(view: ClusterView) -> list[Problem]:
     """Return one warning for each check that has failed on some nodes, and has not passed there since."""
     found = []
     for name, known in sorted(view.checks.items()):
-        verdicts = (_verdict(view, name, node) for node in sorted(view.nodes))
-        if bad := [one for one in verdicts if one.state in {"failed", "recovering"}]:
+        results = (_result(view, name, node) for node in sorted(view.nodes))
+        if bad := [one for one in results if one.state in {"failed", "recovering"}]:
             failed, check = [one for one in bad if one.state == "failed"], known.record.name
             nodes = ", ".join(one.node for one in failed or bad)
             why = failed[0].problem if failed else "it succeeds again, but not for long enough"

@@ -15,7 +15,7 @@ from quorate.control.execution.group_state import assignment_of, state_of, state
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import SILENT_S
-from quorate.core.checks import verdict_of
+from quorate.core.checks import check_report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import working_nodes
 from quorate.core.explain.replicas import describe_replicas
@@ -114,12 +114,12 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
 def _checks(view: ClusterView) -> Metric:
     found = GaugeMetricFamily(
         "quorate_cluster_check_passed",
-        "1 if the node passes the check, 0 if it has failed or is recovering. There is no value without a verdict.",
+        "1 if the node passes the check, 0 if it has failed or is recovering. There is no value without a result.",
         labels=("check", "node"),
     )
     for name, check in view.checks.items():
         for node, spec in view.nodes.items():
-            if (known := verdict_of(view, name, node)) is not None:
+            if (known := check_report(view, name, node)) is not None:
                 found.add_metric((check.record.name, spec.record.name), known.record.state == "passed")
     return found
 

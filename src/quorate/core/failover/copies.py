@@ -7,7 +7,7 @@ while fewer than `copies` others can be active. Only the coordinator writes assi
 
 from __future__ import annotations
 
-from quorate.core.checks import check_obstacle, failed_verdicts
+from quorate.core.checks import check_obstacle, failed_reports
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import copy_obstacle, groups_that_need, health_of, working_nodes
 from quorate.core.decision_time import DecisionTime
@@ -214,7 +214,7 @@ class _Copies:
     def _failed_check(self, now: Assignment, other: int) -> Reason | None:
         """Return the check that has failed on the node of a copy, if the other node has passed it since."""
         view, group = self._view, self._group
-        failed = failed_verdicts(view, group, now.owner)
+        failed = failed_reports(view, group, now.owner)
         if not failed or check_obstacle(view, group, other) is not None or group.locked_from_moving:
             return None
         if not all(has_passed_since(view, check, other, known.revision) for check, known in failed.items()):

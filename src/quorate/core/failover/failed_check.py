@@ -1,12 +1,12 @@
 """Move a group away from a node on which one of its checks has failed (decision 0252).
 
-The group leaves only for a node that has tried the check with success *after* it saw the failed verdict. So if all
+The group leaves only for a node that has tried the check with success *after* it saw the failed result. So if all
 nodes lose their gateway, nothing moves, although they notice the loss at different times. No clocks are compared.
 """
 
 from __future__ import annotations
 
-from quorate.core.checks import check_obstacle, failed_verdicts, verdict_of
+from quorate.core.checks import check_obstacle, check_report, failed_reports
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
@@ -22,7 +22,7 @@ def leave_failing_node(
 ) -> DecisionResult | None:
     """Move a group that runs as it should, if a check has failed on its owner. Return None if no node is better."""
     view = placement_state.view
-    failed = failed_verdicts(view, group, now.owner)
+    failed = failed_reports(view, group, now.owner)
     why = check_obstacle(view, group, now.owner) if failed else None
     if why is None or group.locked_from_moving:
         return None
@@ -50,14 +50,14 @@ def leave_failing_node(
 
 def has_passed_since(view: ClusterView, check: str, node: int, revision: int) -> bool:
     """Return True if a try of the check has succeeded on the node after the node saw this revision."""
-    known = verdict_of(view, check, node)
+    known = check_report(view, check, node)
     return known is not None and known.record.tried_at_revision >= revision
 
 
 def would_leave(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return the failed check because of which the group would leave `node` as soon as it runs there, or None."""
     view = placement_state.view
-    if not failed_verdicts(view, group, node):
+    if not failed_reports(view, group, node):
         return None
     best, _ = choose(placement_state, group, "move", without=frozenset({node}), runs=True)
     is_better = best is not None and check_obstacle(view, group, best.node) is None

@@ -15,7 +15,7 @@ PROBLEMS: Final[Messages] = {
     "check_fails": Message(
         "check {check} has failed on {nodes}: {why}",
         cause="Groups that need the check leave these nodes if another node passes it. Otherwise they keep running.",
-        remedy="fix the cause; this shows the verdict of each node: quorate check show {check!q}",
+        remedy="fix the cause; this shows the result of each node: quorate check show {check!q}",
     ),
     "check_in_use": Message(
         "check {check} is in needs_checks of these groups: {groups}",
@@ -29,7 +29,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "check_number_range": Message(
         "{setting} of a check must be from {least} to {most}",
-        cause="Every node repeats the check, and groups wait for its verdict.",
+        cause="Every node repeats the check, and groups wait for its result.",
         remedy="give a number in this range",
     ),
     "check_target_count": Message(

@@ -36,7 +36,7 @@ REASONS: Final[Messages] = {
         cause="The resource needs something that this node does not have. The group moves to another node.",
     ),
     "check_awaited": Message(
-        "{node} has no verdict of check {subject:CHECK} yet",
+        "{node} has no result of check {subject:CHECK} yet",
         cause="The node has just started, or the check is new or was changed. The node keeps its groups.",
     ),
     "check_failed": Message(

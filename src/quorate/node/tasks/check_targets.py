@@ -53,7 +53,7 @@ class CheckTargets:
                 return await self._try(text)
         except (TimeoutError, DiskNotResponding):
             return f"no answer within {amount_text(self._spec.timeout_ms, 'ms')}"
-        except Exception as cause:  # noqa: BLE001 - otherwise the last verdict would stay for ever
+        except Exception as cause:  # noqa: BLE001 - otherwise the last result would stay for ever
             return failure_reason(cause)
 
     async def _try(self, text: str) -> str:

@@ -1,4 +1,4 @@
-"""Run every check on this node again and again, and report the verdicts (decision 0252)."""
+"""Run every check on this node again and again, and report the results (decision 0252)."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ import contextlib
 from typing import Final
 
 from quorate.core.authority.authority_view import Known
-from quorate.core.verdicts import CheckJudge
+from quorate.core.check_judge import CheckJudge
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.checks import CheckSpec, Verdict
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, Put, Unchanged, WatchBatch, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -19,7 +19,7 @@ from quorate.node.tasks.reports import Wake
 from quorate.ports.store import StoreError
 
 CLEAN_UP_S: Final = 60.0
-"""The longest pause before this node tries again to delete its verdicts about deleted checks."""
+"""The longest pause before this node tries again to delete its results about deleted checks."""
 
 
 class CheckTask:
@@ -50,7 +50,7 @@ class CheckTask:
                     running.pop(gone).cancel()
                 for new in wanted.keys() - running.keys():
                     running[new] = tasks.create_task(self._repeat(wanted[new], incarnation))
-                for name in [name for name, of in view.verdicts.items() if node in of and name not in view.checks]:
+                for name in [name for name, of in view.check_reports.items() if node in of and name not in view.checks]:
                     await self._write(name, None, None)
                 await self._wake.wait()
 
@@ -64,22 +64,22 @@ class CheckTask:
                 judge.begin_try()
                 asked.clear()
                 judge.end_try(await targets.try_once(), loop.time(), context.wall_time_s())
-                if (verdict := judge.news()) is not None:
-                    await self._write(spec.name, known, verdict)
+                if (result := judge.news()) is not None:
+                    await self._write(spec.name, known, result)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout_at(next_s):
                         await asked.wait()
         finally:
             del self._judges[judge]
 
-    async def _write(self, name: str, spec: Known[CheckSpec] | None, verdict: Verdict | None) -> None:
-        """Write a verdict, or delete it. If that fails, the verdict is still news after the next try."""
+    async def _write(self, name: str, spec: Known[CheckSpec] | None, result: CheckReport | None) -> None:
+        """Write a result, or delete it. If that fails, the result is still news after the next try."""
         node, own = self._context.node, name.casefold()
         member, key = self._context.view.authority.members.get(node), keys.fact_check(node, own)
         if member is None:
             return
         guards = (Unchanged(keys.member(node), member.revision), guard(keys.SPEC_CHECK + own, spec))
         try:
-            await self._context.store.commit(guards, [Delete(key) if verdict is None else Put(key, encode(verdict))])
+            await self._context.store.commit(guards, [Delete(key) if result is None else Put(key, encode(result))])
         except StoreError as problem:
-            log.warning("checks", detail=f"the verdict of check {name} waits: {problem}")
+            log.warning("checks", detail=f"the result of check {name} waits: {problem}")

@@ -1,14 +1,14 @@
-"""Turn the tries of one check on one node into a verdict, and decide when the cluster must learn of it (decision 0252).
+"""Turn the tries of one check on one node into a result, and decide when the cluster must learn of it (decision 0252).
 
-A node writes its verdict only if the state has changed, or if a group of another node waits for a new try.
+A node writes its result only if the state has changed, or if a group of another node waits for a new try.
 """
 
 from __future__ import annotations
 
-from quorate.core.checks import verdict_of
+from quorate.core.checks import check_report
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.checks import CheckSpec, Verdict, VerdictState
+from quorate.model.checks import CheckReport, CheckSpec, CheckState
 
 
 class CheckJudge:
@@ -16,15 +16,15 @@ class CheckJudge:
 
     def __init__(self, view: ClusterView, spec: CheckSpec, node: int, incarnation: str) -> None:
         self._view, self._spec, self._node, self._incarnation = view, spec, node, incarnation
-        known = verdict_of(view, spec.name, node)
-        self._verdict = known.record if known is not None else None  # only the service may have restarted
+        known = check_report(view, spec.name, node)
+        self._result = known.record if known is not None else None  # only the service may have restarted
         self._failures = 0
         self._good_since_s: float | None = None
         self._began_at_revision = 0
 
     def is_asked(self) -> bool:
         """Return True if a try is due at once, because the check has failed on another node since the last try."""
-        passes = self._verdict is not None and self._verdict.state == "passed"
+        passes = self._result is not None and self._result.state == "passed"
         return passes and self._newest_failure() > self._began_at_revision
 
     def begin_try(self) -> None:
@@ -35,19 +35,19 @@ class CheckJudge:
         """Count the result of the try. `problem` is empty after a success."""
         self._failures = self._failures + 1 if problem else 0
         self._good_since_s = None if problem else now_s if self._good_since_s is None else self._good_since_s
-        last, state = self._verdict, self._state(now_s)
+        last, state = self._result, self._state(now_s)
         if state is None:
             return
         if last is None or last.state != state:
             since = (last.failing_since_revision if last is not None else 0) or self._view.position.revision
-            last = Verdict(incarnation=self._incarnation, state=state, at_s=wall_s)
+            last = CheckReport(incarnation=self._incarnation, state=state, at_s=wall_s)
             if state != "passed":
-                error = problem or (self._verdict.problem if self._verdict is not None else "")
+                error = problem or (self._result.problem if self._result is not None else "")
                 last = replace(last, problem=error, failing_since_revision=since)
-        self._verdict = replace(last, tried_at_revision=0 if problem else self._began_at_revision)
+        self._result = replace(last, tried_at_revision=0 if problem else self._began_at_revision)
 
-    def _state(self, now_s: float) -> VerdictState | None:
-        spec, last = self._spec, self._verdict
+    def _state(self, now_s: float) -> CheckState | None:
+        spec, last = self._spec, self._result
         if self._good_since_s is None:
             return "failed" if self._failures >= spec.failures else last.state if last is not None else None
         # After a common failure, all nodes must be recovering before the first one has passed and attracts groups.
@@ -55,9 +55,9 @@ class CheckJudge:
         has_passed = last is None or last.state == "passed" or now_s - self._good_since_s >= recovery_s
         return "passed" if has_passed else "recovering"
 
-    def news(self) -> Verdict | None:
-        """Return the verdict if it must be written into the database now; otherwise None."""
-        own, known = self._verdict, verdict_of(self._view, self._spec.name, self._node)
+    def news(self) -> CheckReport | None:
+        """Return the result if it must be written into the database now; otherwise None."""
+        own, known = self._result, check_report(self._view, self._spec.name, self._node)
         if own is None or known is None or known.record.state != own.state:
             return own
         asked, told = self._newest_failure(), known.record.tried_at_revision
@@ -66,10 +66,12 @@ class CheckJudge:
         return own if own.tried_at_revision >= asked > told or told > own.tried_at_revision == 0 else None
 
     def _newest_failure(self) -> int:
-        """Return the revision of the newest failed verdict of another node; 0 if there is none."""
+        """Return the revision of the newest failed result of another node; 0 if there is none."""
         name = self._spec.name
         failed = (
-            node for node, one in self._view.verdicts.get(name.casefold(), {}).items() if one.record.state == "failed"
+            node
+            for node, one in self._view.check_reports.get(name.casefold(), {}).items()
+            if one.record.state == "failed"
         )
-        valid = (verdict_of(self._view, name, node) for node in failed if node != self._node)
+        valid = (check_report(self._view, name, node) for node in failed if node != self._node)
         return max((known.revision for known in valid if known is not None), default=0)
