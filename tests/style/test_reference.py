@@ -22,6 +22,7 @@ from quorate.node.config.settings import RANGES, Settings
 from quorate.node.processor_priority import NICE, OUT_OF_MEMORY_SCORE
 from quorate.node.sentinel.processor_groups import NODE_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS
+from quorate.schema.checks import ShownCheckState
 from quorate.schema.objects import NodeState
 from quorate.schema.resources import RunState
 from quorate.schema.tokens import TokenState
@@ -89,7 +90,16 @@ def test_documented_timings_of_each_profile_are_correct(what: str) -> None:
 
 
 STATES = {
-    "glossary.md": (NodeState, GroupState, ShownResourceState, IncidentOutcome, TokenState, RunState, DrillState),
+    "glossary.md": (
+        NodeState,
+        GroupState,
+        ShownResourceState,
+        IncidentOutcome,
+        TokenState,
+        RunState,
+        DrillState,
+        ShownCheckState,
+    ),
     "networks.md": (NetworkState, InterfaceState),
 }
 """The states that commands print, by the page that explains them."""

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.checks import CheckState
 from quorate.schema.objects import AsOf
+
+ShownCheckState = Literal["passed", "failed", "recovering", "unknown"]
 
 
 class CheckSettings(Value, frozen=True, kw_only=True):
@@ -49,7 +50,7 @@ class CheckOnNode(Value, frozen=True, kw_only=True):
     """Shows what one node says about a check. *unknown*: the node is down, or has no result yet."""
 
     node: str
-    state: CheckState | Literal["unknown"]
+    state: ShownCheckState
     since: str = ""
     problem: str = ""
     """The error because of which the check has failed."""

@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.noun import Noun
 from quorate.cli.session import Session, changes, reads
 
@@ -18,16 +19,6 @@ def check() -> None:
     Every node runs every check. A group with the check in needs_checks leaves a node on which it fails, if another node
     passes it. A check never stops a group.
     """
-
-
-def _milliseconds(context: click.Context, parameter: click.Parameter, text: str | None) -> int | None:
-    from quorate.model.amounts import read_amount
-
-    if text is None:
-        return None
-    if (found := read_amount(text, "ms", bare="s")) is None:
-        raise click.BadParameter("give a time, such as 500ms, 2s or 1min", context, parameter)
-    return round(found)
 
 
 def _settings(function: Callable[..., None]) -> Callable[..., None]:
@@ -45,7 +36,7 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
         click.option(
             "--failures", type=int, metavar="N", help="Failed tries in a row that fail the check. Default: 3."
         ),
-        *(click.option(*n, metavar="TIME", callback=_milliseconds, help=h) for n, h in times.items()),
+        *(click.option(*n, metavar="TIME", type=Amount("ms"), help=h) for n, h in times.items()),
         click.option("--user", metavar="USER", help="User of the operating system who runs the commands of the check."),
     ):
         function = option(function)

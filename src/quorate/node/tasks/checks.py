@@ -58,6 +58,7 @@ class CheckTask:
         context, spec, loop = self._context, known.record, asyncio.get_running_loop()
         judge, targets = CheckJudge(context.view, spec, context.node, incarnation), CheckTargets(spec)
         asked = self._judges[judge] = asyncio.Event()
+        logged = ""
         try:
             while True:
                 next_s = loop.time() + spec.interval_ms / 1000
@@ -65,6 +66,9 @@ class CheckTask:
                 asked.clear()
                 judge.end_try(await targets.try_once(), loop.time(), context.wall_time_s())
                 if (result := judge.news()) is not None:
+                    if result.state != logged:
+                        logged = result.state
+                        log.info(f"check {logged}", check=spec.name, detail=result.problem)
                     await self._write(spec.name, known, result)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout_at(next_s):
