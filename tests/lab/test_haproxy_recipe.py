@@ -107,7 +107,7 @@ def test_broken_configuration_on_the_owner_moves_the_address_once(lab: Lab) -> N
     move = Move(lab)
     output(lab, move.owner, f"echo nonsense >>{FILE}; systemctl kill -s KILL haproxy")
     move.has_happened()
-    assert "copy_missing" in quorate(lab, 1, "status", "--json").stdout
+    assert "copies_missing" in quorate(lab, 1, "status", "--json").stdout
     output(lab, move.owner, f"cp {FILE}.good {FILE}")
     quorate_output(lab, 1, "group", "start", f"proxy@node{move.owner}", "--wait")
     move.was_the_only_one()

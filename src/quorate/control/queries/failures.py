@@ -199,7 +199,7 @@ def _missing_copies(view: ClusterView, group: GroupView, wall_s: float) -> list[
     why = "; ".join(one.why for one in missing[:3]) + (f"; and {len(missing) - 3} more" if missing[3:] else "")
     name = view.group_name(missing[0].copy) if len(missing) == 1 and missing[0].copy else group.name
     return [
-        warning("copy_missing", where=f"group.{group.name}", group=group.name, place=found.place, why=why, name=name)
+        warning("copies_missing", where=f"group.{group.name}", group=group.name, place=found.place, why=why, name=name)
     ]
 
 

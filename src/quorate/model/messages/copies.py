@@ -70,7 +70,7 @@ PROBLEMS: Final[Messages] = {
         remedy="leave out --copies. It goes with --unit, --program, --agent and --container",
         cause="Disks, shares, virtual machines and addresses exist once. Databases have replicas instead.",
     ),
-    "copy_missing": Message(
+    "copies_missing": Message(
         "group {group:GROUP} works on {place:PLACE}: {why:REASON}",
         remedy="see what would help: quorate explain group {name!q}",
         cause="The group is served, but has fewer copies than it should. Nodes that are down or drained do not count.",
