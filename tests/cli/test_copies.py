@@ -136,7 +136,9 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
     fail_copy(proxy, int(owner[-1]))
     settle(proxy)
     assert shown(proxy, "proxy-address")["owner"] != owner
-    (warning,) = (one for one in json.loads(proxy.run("status", "--json"))["problems"] if one["code"] == "copies_missing")
+    (warning,) = (
+        one for one in json.loads(proxy.run("status", "--json"))["problems"] if one["code"] == "copies_missing"
+    )
     assert "2 of 3 nodes" in warning["what"]
     assert "exit status 1" in proxy.run("explain", "group", "proxy")
     assert wait.group_online(group)(view) == "failed"

@@ -141,6 +141,7 @@ def test_causes_and_proofs_of_the_source_are_those_of_the_catalogue() -> None:
     given = [
         *(words_in(call.args[at]) for name, at in place_of.items() for _, call in calls_of("core/failover", name)),
         *(words_in(k.value) for _, call in calls_of("core", "Assignment") for k in call.keywords if k.arg == "cause"),
+        *(words_in(k.value) for _, call in calls_of("core", "replace") for k in call.keywords if k.arg == "cause"),
     ]
     assert set().union(*given) == CAUSES.keys()
     assert {*get_args(Proof), "evicted", "replaced"} == PROOFS.keys()

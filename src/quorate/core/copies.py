@@ -53,8 +53,8 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
     if needed is None or intent is None or not wants_online(intent) or node in intent.stopped_on:
         return Reason(code="copy_stopped", node=node, subject=name)
     health = health_of(view, copy_id(needed.id, node))
-    code = {"works": "", "starts": "copy_starts", "failed": "copy_failed", "absent": "copy_absent"}[health]
-    return Reason(code=code, node=node, subject=needed.name) if code else None
+    code = "copy_starts" if health == "starts" else "copy_failed" if health == "failed" else "copy_absent"
+    return None if health == "works" else Reason(code=code, node=node, subject=needed.name)
 
 
 def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:

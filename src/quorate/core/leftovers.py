@@ -41,7 +41,9 @@ def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
 
 def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the resource should run on the node. Its start then handles whatever is there."""
-    known = view.assignments.get(copy_id(spec.group, node)) or view.assignments.get(spec.group)
+    if copy_id(stored_id(spec.group), node) in view.assignments:
+        return True  # the copy starts or stops it
+    known = view.assignments.get(spec.group)
     return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))
 
 

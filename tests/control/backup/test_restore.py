@@ -493,7 +493,7 @@ async def test_backup_without_the_content_of_checkpoints_can_be_restored(world: 
     point = Checkpoint(id="c", path="/srv/web/settings")
     spec = ResourceSpec(
         id="r", name="r", type="generic_application", group=world.group_id("web"), checkpoints=(point,),
-        properties={"command_line": "/bin/true", "user": "root"}, can_be_suspended=True,
+        properties={"command_line": "/bin/true", "user": "root"}, can_be_suspended=True, can_have_copies=True,
     )  # fmt: skip
     saved = (keys.checkpoint("r", "c"), CheckpointState(chunks=1, size_bytes=3, digest="d"))
     done = await put_back(world, with_records(await kept(world), (keys.SPEC_RESOURCE + "r", spec), saved))

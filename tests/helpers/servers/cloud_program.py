@@ -64,7 +64,8 @@ class Cloud:
                 return self._hetzner(request, parts)
             case [] | [""]:
                 return self._aws(request, machine)
-        return Response(status=404)
+            case _:
+                return Response(status=404)
 
     def _control(self, verb: str, machine: str) -> Response:
         self.refuses = {"refuse": True, "accept": False}.get(verb, self.refuses)

@@ -34,17 +34,17 @@ FIRST_START_S: Final = 120.0
 @click.option("--agent", metavar="AGENT", callback=not_empty, help="Run this OCF agent, such as heartbeat:nginx.")
 @click.option("--container", metavar="IMAGE", callback=not_empty, help="Run this image with Podman.")
 @click.option("--vm", metavar="FILE", callback=not_empty, help="Run the virtual machine in this XML file.")
-@click.option("--share", metavar="FOLDER", callback=not_empty, help="Share this folder over NFS. Needs clients=NET.")
+@click.option("--share", metavar="FOLDER", callback=not_empty, help="Share this over NFS. Needs clients=NET.")
 @click.option("--smb", metavar="FOLDER", callback=not_empty, help="Share this folder over SMB. Needs users.")
 @click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
-@click.option("--redis", is_flag=True, help="Create a Redis with replicas. Needs a password.")
+@click.option("--redis", is_flag=True, help="Create Redis with replicas. Needs password.")
 @click.option("--address", metavar="ADDRESS/PREFIX", callback=not_empty, help="Clients reach the service here.")
-@click.option("--way", type=click.Choice(["arp", "routed"]), help="How traffic finds the address. BGP needs routed.")
-@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Answer a load balancer's probes on this port.")
+@click.option("--way", type=click.Choice(["arp", "routed"]), help="How traffic finds the address. BGP: routed.")
+@click.option("--probe-port", metavar="PORT", callback=not_empty, help="Answer a load balancer's probes here.")
 @click.option(
     "--cloud",
     type=click.Choice(["aws-route", "aws-private", "hetzner", "command"]),
-    help="Tell this cloud where the address is. hetzner needs --secret-file token=FILE.",
+    help="Tell this cloud where the address is.",
 )
 @click.option("--route-tables", metavar="ID,ID", callback=not_empty, help="The tables for --cloud aws-route.")
 @click.option("--cloud-command", metavar="COMMAND", callback=not_empty, help="The program for --cloud command.")
@@ -55,7 +55,7 @@ FIRST_START_S: Final = 120.0
     "--copies",
     metavar="NUMBER|all",
     callback=not_empty,
-    help="Run the service on so many nodes at once. Its address gets the group NAME-address, beside a working copy.",
+    help="Run the service on so many nodes at once.",
 )
 @click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this shared disk first.")
 @click.option("--mount-point", metavar="FOLDER", callback=not_empty, help="Mount the disk here.")
@@ -86,7 +86,6 @@ def add(
     \b
     Examples:
       quorate add web --unit nginx --address 192.0.2.10/24
-      quorate add proxy --unit haproxy --copies all --address 192.0.2.12/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
     from quorate.cli.node_checks import node_warnings, with_findings

@@ -41,7 +41,12 @@ def group() -> None:
     metavar="NAME=VALUE",
     help="Set a property of the group, for example priority=3000. Repeat the option for more properties.",
 )
-@click.option("--copies", metavar="NUMBER|all", help="Run the group on so many nodes at once, or on all. Default: 1.")
+@click.option(
+    "--copies",
+    metavar="NUMBER|all",
+    callback=not_empty,
+    help="Run the group on so many nodes at once, or on all. Default: 1.",
+)
 @changes
 def create(
     session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...], copies: str | None

@@ -54,7 +54,7 @@ def may_be_active(view: ClusterView, now: Assignment) -> bool:
 
 
 def _end(
-    view: ClusterView, now: Assignment, why: Reason, time: DecisionTime, cause: str = "copy_ended"
+    view: ClusterView, now: Assignment, why: Reason, time: DecisionTime, *, failed: bool = False
 ) -> Decision | None:
     """Return the next step that ends a copy; None while its stop, or the proof for its lost node, is awaited."""
     move = view.intent(now.group).move
@@ -62,7 +62,8 @@ def _end(
         return Decision(now, move, (now.owner,), removes=True)
     if now.phase == "hold" or not view.owner_is_up(now):
         return None
-    return Decision(run_assignment(view, now, now.owner, cause, (why,), time, phase="hold"), move, (now.owner,))
+    made = run_assignment(view, now, now.owner, "resource_failed" if failed else "copy_ended", (why,), time)
+    return Decision(replace(made, phase="hold"), move, (now.owner,))
 
 
 class _Copies:
@@ -102,8 +103,8 @@ class _Copies:
         waits = tuple(dict.fromkeys(self._waits))
         return DecisionResult(tuple(self._made.values()), waits, min(self._checks_s, default=None))
 
-    def _end(self, now: Assignment, why: Reason, cause: str = "copy_ended") -> None:
-        if (decision := _end(self._view, now, why, self._time, cause)) is not None:
+    def _end(self, now: Assignment, why: Reason, *, failed: bool = False) -> None:
+        if (decision := _end(self._view, now, why, self._time, failed=failed)) is not None:
             self._made[now.owner] = decision
 
     def _cold_start(self) -> Reason | None:
@@ -198,9 +199,7 @@ class _Copies:
                 fact = view.fact(now)
                 # Settings that have never worked anywhere are not tried on one node after the other.
                 if (fact is not None and fact.gives_up is not None) or working_nodes(view, self._group.id):
-                    self._end(
-                        now, Reason(code="copy_failed", node=now.owner, subject=self._group.name), "resource_failed"
-                    )
+                    self._end(now, Reason(code="copy_failed", node=now.owner, subject=self._group.name), failed=True)
                     return
             if (why := self._failed_check(now, spare[0].node)) is not None:
                 self._end(now, why)

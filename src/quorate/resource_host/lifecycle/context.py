@@ -12,6 +12,7 @@ import contextlib
 from collections.abc import Mapping
 from typing import Final, Protocol
 
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
 from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
@@ -94,7 +95,9 @@ class InstanceContext(Context):
     @property
     @override
     def resource_id(self) -> str:
-        return self._instance.resource_id
+        return stored_id(
+            self._instance.resource_id
+        )  # a node has one copy at most, and names of containers cannot have its sign
 
     @property
     @override

@@ -20,6 +20,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.cloud.manifest import MANIFEST, Settings
 from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
+from quorate.resources.long_steps import report_waiting
 from quorate.resources.packages import install_step
 from quorate.resources.program_checks import check_program
 from quorate.resources.single_calls import call_alone
@@ -149,7 +150,7 @@ class CloudAddress(ResourceType):
         if not problem:
             self.context.clear_failure()
         elif self._is_starting:
-            self.context.report_progress(problem)
+            report_waiting(self.context, problem)
         else:
             self.context.report_failure("embedded", problem)
 
