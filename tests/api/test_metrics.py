@@ -23,6 +23,7 @@ from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.incident import PhaseDurations
 from quorate.model.resources.replication import Lag
 from quorate.runtime.clock import boot_time_s
@@ -107,6 +108,18 @@ async def test_only_a_node_that_hears_no_coordinator_describes_the_cluster_besid
     assert found["quorate_cluster_has_quorum"] == 0
     assert found["quorate_cluster_voters_up"] < found["quorate_cluster_voters_needed"]
     assert found['quorate_cluster_group_available{group="web"}'] == 0, "without a lease, the node has ended it"
+
+
+async def test_check_has_a_value_for_each_node_with_a_result(rest: Rest) -> None:
+    await rest.world.put(
+        (keys.SPEC_CHECK + "gateway", CheckSpec(name="gateway")),
+        (keys.fact_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
+        (keys.fact_check(2, "gateway"), CheckReport(incarnation="2.a", state="recovering")),
+        (keys.fact_check(3, "gateway"), CheckReport(incarnation="former", state="passed")),
+    )
+    found = {name: value for name, value in (await metrics_of(rest)).items() if "check_passed" in name}
+    name = 'quorate_cluster_check_passed{{check="gateway",node="node{}"}}'
+    assert found == {name.format(1): 1, name.format(2): 0}
 
 
 def promtool(*words: object, text: str = "") -> None:

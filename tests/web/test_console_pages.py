@@ -18,6 +18,7 @@ from quorate.control.queries.explain import explain_group_view
 from quorate.control.queries.objects import show_group
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.enrolment import AuditRecord
 from quorate.model.incident import Incident, IncidentGroup, PhaseDurations
 from quorate.model.membership import MemberRecord
@@ -83,6 +84,18 @@ async def test_every_page_needs_a_session_and_then_opens_for_a_viewer(browser: B
         assert answer.status_code == 200, (path, answer.text[:400])
         assert "default-src 'none'" in answer.headers["content-security-policy"]
     assert "Yes, all of it." in (await browser.http.get("/")).text
+
+
+async def test_page_of_nodes_shows_where_checks_fail(browser: Browser) -> None:
+    await browser.world.put(
+        (keys.SPEC_CHECK + "gateway", CheckSpec(name="gateway", targets=("ping://192.0.2.1",))),
+        (keys.fact_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
+        (keys.fact_check(2, "gateway"), CheckReport(incarnation="2.a", state="failed", problem="<no> answer")),
+    )
+    await browser.person("ann", "viewer")
+    await browser.sign_in("ann")
+    page = (await browser.http.get("/nodes")).text
+    assert re.search(r"gateway.*failed.*node2.*&lt;no&gt; answer.*\s*.*gateway.*passed.*node1", page)
 
 
 async def test_pages_show_availability_drills_and_alerts(browser: Browser) -> None:

@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.amounts import Amount
 from quorate.cli.noun import Noun
-from quorate.cli.session import Session, changes, reads
+from quorate.cli.session import Session, changes, not_empty, reads
 
 
 @click.group(cls=Noun)
@@ -37,7 +37,12 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
             "--failures", type=int, metavar="N", help="Failed tries in a row that fail the check. Default: 3."
         ),
         *(click.option(*n, metavar="TIME", type=Amount("ms"), help=h) for n, h in times.items()),
-        click.option("--user", metavar="USER", help="User of the operating system who runs the commands of the check."),
+        click.option(
+            "--user",
+            callback=not_empty,
+            metavar="USER",
+            help="User of the operating system who runs the commands of the check.",
+        ),
     ):
         function = option(function)
     return function
@@ -74,7 +79,14 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
 
 @check.command("set")
 @click.argument("name", metavar="CHECK")
-@click.option("--target", "targets", metavar="TARGET", multiple=True, help="New target of the check. Can be repeated.")
+@click.option(
+    "--target",
+    "targets",
+    callback=not_empty,
+    metavar="TARGET",
+    multiple=True,
+    help="New target of the check. Can be repeated.",
+)
 @_settings
 @changes
 def change(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same

@@ -24,6 +24,7 @@ _REASONS = {
     "moved": channel.OfflineReason.MOVE,
     "drained": channel.OfflineReason.MOVE,
     "failback": channel.OfflineReason.MOVE,
+    "check_failed": channel.OfflineReason.MOVE,
     "resource_failed": channel.OfflineReason.FAILOVER,
     "shutdown": channel.OfflineReason.SHUTDOWN,
 }
