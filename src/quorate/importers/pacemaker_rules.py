@@ -56,7 +56,7 @@ class NodeAttributes(MutableState):
         for pair in (*given.values(), *primitive.meta().values()):
             if pair.name in {"host_list", "name", "multiplier", "dampen"}:
                 pair.part.accept()
-            elif pair.name in {*_TUNING, "interleave", "globally-unique"} or pair.value == "Started":
+            elif pair.name in {*_TUNING, "interleave", "globally-unique", "clone-node-max"} or pair.value == "Started":
                 report.unneeded(pair.part)
         for operation in primitive.operations():
             report.unused(operation, f"which check {name} does not need")
