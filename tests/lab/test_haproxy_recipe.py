@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import quorate, quorate_output, voters_up, with_systemd
+from real_nodes.made_labs import quorate, quorate_output, shown, voters_up, with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -89,9 +89,9 @@ class Move:
 
 
 def test_groups_are_listed_as_the_page_shows(lab: Lab) -> None:
-    shown = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
+    expected = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
     listed = quorate_output(lab, 1, "group", "list").replace(f"node{answering(lab)}", "node1")
-    assert listed.split() == shown.split()
+    assert listed.split() == expected.split()
 
 
 def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:
@@ -140,6 +140,23 @@ def test_power_loss_moves_the_address_once(lab: Lab) -> None:
     move.has_happened()
     lab.power_on(move.owner)
     move.was_the_only_one(assignments=1)
+
+
+def test_node_that_was_cut_off_runs_its_copy_again(lab: Lab) -> None:
+    """The copy leaves the view while the node still has it, frozen."""
+    move = Move(lab)
+    for other in move.others:
+        lab.cut(f"node{move.owner}", f"node{other}")
+    until("another node has the group", lambda: has_taken_over(lab, move), LIMIT_S)
+    lab.heal()
+    move.has_happened()
+    move.was_the_only_one(assignments=1)
+    assert output(lab, move.owner, "curl -s -m 5 http://127.0.0.1/") == str(move.owner)
+
+
+def has_taken_over(lab: Lab, move: Move) -> bool:
+    owner = shown(lab, "group", "show", "proxy-address", on=move.others[0]).get("owner")
+    return owner in {f"node{other}" for other in move.others}
 
 
 def test_lost_gateway_moves_the_address_once(lab: Lab) -> None:

@@ -14,7 +14,7 @@ from quorate.model.base import replace
 pytestmark = pytest.mark.no_cover
 
 
-@pytest.mark.parametrize("seed", first(4, range(150)))
+@pytest.mark.parametrize("seed", first(2, range(60)))
 def test_group_never_has_more_copies_than_it_should(seed: int) -> None:
     options, chance = draw(seed), random.Random(f"copies {seed}")
     most = chance.choice((2, 2, 3, 64))

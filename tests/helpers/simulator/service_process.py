@@ -178,21 +178,22 @@ class SimService:
             loop.hosts_ready = True
             loop.update_shared_host(ready=True)
             loop.view.touched_all = True
-            loop.host_lost(frozenset(loop.view.resources) - reported.keys())
+            loop.host_lost(_known_resources(loop) - reported.keys())
             self.step()
 
     def _state_seen(self, resource: str, state: ResourceState, detail: str) -> None:
         loop = self.loop
-        known = loop.view.resources.get(resource) if loop is not None else None
-        if loop is not None and known is not None:
-            loop.host_state(known.record.group, resource, state, detail)
+        if loop is not None and resource in _known_resources(loop):
+            known = loop.view.resources.get(resource)
+            running = (group for group, run in loop.runs.items() if resource in run.resources)
+            loop.host_state(known.record.group if known else next(running), resource, state, detail)
             self.step()
 
     def host_contact_lost(self) -> None:
         """Let the service process the loss of its connection to the resource host."""
         if self.loop is not None:
             self.loop.update_shared_host(ready=False)
-            self.loop.contact_lost(frozenset(self.loop.view.resources))
+            self.loop.contact_lost(_known_resources(self.loop))
 
     # ---------------------------------------------------------------- run loop
 
@@ -336,3 +337,8 @@ class SimService:
             loop.watched(batch.position, batch.changes)
             self.watched_revision = batch.position.revision
         self.step()
+
+
+def _known_resources(loop: ServiceDecisions) -> frozenset[str]:
+    """Return all resources, with those of a copy that has left the view. The real service asks its hosts for these."""
+    return frozenset(loop.view.resources).union(*(run.resources for run in loop.runs.values()))

@@ -26,7 +26,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.replication import ALONE, Setting
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import ServiceDecisions
@@ -362,6 +362,8 @@ class HostConnections:
         """Return the resources of a host: those with a specification for this host, and those that the host has."""
         view = self._decisions.view.resources
         specified = {resource for resource, known in view.items() if host_of(known.record) == host}
+        # The copy of a node that was declared down has left the view, but the service may still believe that it runs.
+        specified |= {copy_id(stored_id(resource), self._decisions.node) for resource in specified}
         connection = self._connections.get(host)  # there is no connection if the host was just ended
         return frozenset(specified | connection.present | connection.former if connection is not None else specified)
 

@@ -195,13 +195,13 @@ STORIES: tuple[Story, ...] = (
         catches=(BrokenRule.VOTE_WITH_OLD_DISK,),
     ),
     Story(
-        "a node with a copy is cut off, and the group changes from two copies to one owner and back",
+        "a node with a copy is cut off, and the group changes from three copies to one, and then to two",
         replace(
             BASE,
             seed=41,
             groups=1,
-            copies=((0.0, 2), (8.1, 1), (14.0, 2)),
-            faults=(Fault(8.0, "partition", (2,)), Fault(15.0, "heal")),
+            copies=((0.0, 3), (8.1, 1), (14.0, 2)),
+            faults=(Fault(8.0, "partition", (1,)), Fault(15.0, "heal")),
         ),
         catches=(BrokenRule.FORGET_STOPPING_COPIES,),
     ),
