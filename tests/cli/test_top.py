@@ -16,6 +16,7 @@ from textual.pilot import Pilot
 from quorate.api.listeners.server import ApiServer
 from quorate.cli.top.app import Top
 from quorate.model import keys
+from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import GroupFact, ResourceFact
 
@@ -113,6 +114,13 @@ async def test_suspended_group_has_its_cause_in_its_row(line: CommandLine) -> No
     line.world.view.suspended_groups = frozenset({line.world.group_id("web")})
     async with person(line) as ann:
         await ann.sees("◆ suspended", "node1 has no lease")
+
+
+async def test_failed_check_is_shown_as_a_risk(line: CommandLine) -> None:
+    failed = CheckReport(incarnation="2.a", state="failed", problem="no answer")
+    line.do(line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.fact_check(2, "gw"), failed)))
+    async with person(line) as ann:
+        await ann.sees("▲ Check gw has failed on node2")
 
 
 async def test_change_of_the_cluster_shows_without_a_key_and_the_selection_stays(line: CommandLine) -> None:

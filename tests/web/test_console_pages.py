@@ -96,6 +96,7 @@ async def test_page_of_nodes_shows_where_checks_fail(browser: Browser) -> None:
     await browser.sign_in("ann")
     page = (await browser.http.get("/nodes")).text
     assert re.search(r"gateway.*failed.*node2.*&lt;no&gt; answer.*\s*.*gateway.*passed.*node1", page)
+    assert "Check gateway has failed on node2" in page, "in the line that every page shows"
 
 
 async def test_pages_show_availability_drills_and_alerts(browser: Browser) -> None:

@@ -78,8 +78,9 @@ class ClusterSummary(LocalValue):
 
     @property
     def answers(self) -> tuple[Answer, ...]:
-        """Return the three answers in short."""
-        return tuple(filter(None, (served(self.status), at_risk(self.forecast), newest(self.incidents, self.clock))))
+        """Return the three answers in short, and the checks that have failed."""
+        risks = at_risk(self.forecast), failed_checks(self.status)
+        return tuple(filter(None, (served(self.status), *risks, newest(self.incidents, self.clock))))
 
 
 def summarize(
@@ -173,6 +174,14 @@ def at_risk(forecast: Forecast) -> Answer | None:
     if len(groups) == 1:
         return Answer("risk", f"has no failover target if {listed(nodes, 'or')} is lost", f"/groups/{name}", name)
     return Answer("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
+
+
+def failed_checks(status: ClusterStatus) -> Answer | None:
+    """Answer which checks have failed on some node. Return None if there are none."""
+    found = [problem.what.partition(": ")[0] for problem in status.problems if problem.code == "check_fails"]
+    if not found:
+        return None
+    return Answer("risk", capitalized(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes")
 
 
 def newest(incidents: tuple[IncidentLine, ...], clock: Clock) -> Answer | None:

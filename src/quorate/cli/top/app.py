@@ -23,7 +23,7 @@ from quorate.model.problems import Refused
 from quorate.model.shown_text import counted, printable_text
 from quorate.output.actions import ACTIONS, Kind
 from quorate.output.changes import latest_lines
-from quorate.output.cluster_summary import Answer, ClusterSummary, at_risk, newest, served
+from quorate.output.cluster_summary import Answer, ClusterSummary, at_risk, failed_checks, newest, served
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.runtime.overriding import override
@@ -177,7 +177,7 @@ class Top(App[None]):
             risk = Answer("half", "Looking for risks…")
         last = newest(summary.incidents, summary.clock) or Answer("on", "No failures yet")
         parts = list[Content]()
-        for one in (served(summary.status), risk, last):
+        for one in (served(summary.status), failed_checks(summary.status) or risk, last):
             character, style = SIGNS["old" if summary.is_old else one.sign]
             words = printable_text(f"{one.name} {one.words}".strip())
             parts.append(Content.assemble((character, style), f" {words}"))
