@@ -118,8 +118,8 @@ async def test_suspended_group_has_its_cause_in_its_row(line: CommandLine) -> No
 
 async def test_failed_check_is_shown_as_a_risk(line: CommandLine) -> None:
     failed = CheckReport(incarnation="2.a", state="failed", problem="no answer")
-    line.do(line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.fact_check(2, "gw"), failed)))
     async with person(line) as ann:
+        line.do(line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.fact_check(2, "gw"), failed)))
         await ann.sees("▲ Check gw has failed on node2")
 
 
