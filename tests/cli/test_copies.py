@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
+import httpx2
 import pytest
 from in_memory.command_line import CommandLine
 
+from quorate.api.routes import ROUTES
 from quorate.control.execution import wait
 from quorate.core.copies import working_nodes
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
@@ -175,3 +178,24 @@ def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(p
     settle(proxy)
     proxy.run("group", "destroy", "proxy", "--yes")
     assert not [own for own in (*view.groups, *view.resources, *(group for _, group in view.facts)) if "@" in own]
+
+
+@pytest.mark.parametrize("own", ["proxy", "proxy@node2"])
+def test_no_route_fails_or_stores_a_copy_if_it_gets_copies(proxy: CommandLine, tmp_path: Path, own: str) -> None:
+    """The executor raises an error for a record under the id of a copy, which would be the status 500."""
+    names = {"/v1/groups/{name}": own, "/v1/resources/{name}": f"{own}%2Fserver"}
+    bodies = {"name": "other", "group": "proxy-address", "node": "node1", "properties": {"description": "new"}}
+    routes = [(route, names[start]) for route in ROUTES for start in names if route.path.startswith(start)]
+    assert len(routes) > 30
+    transport = httpx2.HTTPTransport(uds=str(tmp_path / "run/quorate/service.sock"))
+    with httpx2.Client(transport=transport, base_url="http://local") as http:
+        for route, name in routes:
+            fields = route.input_type.__struct_fields__ if route.input_type is not None else ()
+            body = (
+                {field: value for field, value in bodies.items() if field in fields} if route.method != "GET" else None
+            )
+            path = re.sub(r"\{\w+\}", "x", route.path.replace("{name}", name))
+            answer = http.request(
+                route.method, path, json=body, params={"preview": "true"} if "preview" in route.query else {}
+            )
+            assert answer.status_code != 500, f"{route.method} {path}: {answer.text}"

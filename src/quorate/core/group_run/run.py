@@ -42,6 +42,7 @@ class GroupRun:
         self.group = group
         self.resources: dict[str, ResourceRun] = {}
         self._number = 0
+        self._incarnation = ""
         self._cleared = 0
         self._is_first_start = False
         """True if the group has not worked since it was created or somebody brought it online."""
@@ -265,6 +266,10 @@ class GroupRun:
         unknown: frozenset[str],
     ) -> None:
         """Take over a new assignment, requests to clear the counts, and new or deleted resources."""
+        former, self._incarnation = self._incarnation, assignment.incarnation
+        for run in self.resources.values() if former not in {"", assignment.incarnation} else ():
+            if run.state == "online":  # it has ended with the former incarnation, but its host has not said so yet
+                run.state = "stopping"
         must_clear_counts = intent.clear_failures != self._cleared
         if assignment.number != self._number:
             searches = any(reason.code == "cannot_come_online_here" for reason in assignment.reasons)

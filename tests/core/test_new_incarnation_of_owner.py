@@ -1,0 +1,25 @@
+"""A node with a new incarnation gets its copies at once, perhaps before its resource host has reported."""
+
+from __future__ import annotations
+
+from quorate.core.group_run import BringOnline, GroupRun
+from quorate.model.resources.workload import Assignment, GroupIntent, ResourceSpec
+
+
+def test_resource_of_a_former_incarnation_is_not_reported_as_online() -> None:
+    run, members = GroupRun("g"), {"r": ResourceSpec(id="r", name="r", type="t", group="g")}
+
+    def step(incarnation: str, number: int) -> tuple[str, bool]:
+        now = Assignment(group="g", owner=1, incarnation=incarnation, number=number, cause="copy_begun")
+        commands, fact, _ = run.step(
+            0.0, now, members, GroupIntent(persistent_state=True), may_start=True, paused=False
+        )
+        return fact.resources["r"].state, any(isinstance(one, BringOnline) for one in commands)
+
+    step("a", 1)
+    run.reported("r", "online", "")
+    assert step("a", 1) == ("online", False)
+    run.contact_lost(frozenset(members))
+    assert step("b", 2) == ("stopping", False)
+    run.reported("r", "offline", "")
+    assert step("b", 2)[1]
