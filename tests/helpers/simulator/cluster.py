@@ -191,8 +191,7 @@ class SimCluster:
             return Put(keys.SPEC_GROUP + "g9", encode(made))
 
         def change(copies: int) -> None:
-            self.engine.commit((), [spec(copies)])
-            self.replicate()
+            self.store.execute((), [spec(copies)])
 
         self.checker.most_copies = max(copies for _, copies in self.options.copies)
         for at_s, copies in self.options.copies[1:]:
