@@ -82,7 +82,7 @@ def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
 
 def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:
     (tmp_path / "file").write_text(text := proxy.run("export"))
-    assert "copies" in text
+    assert "copies: all" in text
     assert "needs_copy_of" in text
     revision = proxy.world.view.position.revision
     proxy.run("apply", "-f", str(tmp_path / "file"))
@@ -125,7 +125,7 @@ def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> 
         ("resource", "stop", "proxy@node2/server"),
         ("resource", "set", "proxy@node2/server", "user=root"),
     ):
-        assert "changes all copies alike" in proxy.run(*words, status=2)
+        assert "all copies alike" in proxy.run(*words, status=2)
     assert "proxy@node1" in proxy.run("group", "restart", "proxy", status=2)
     assert "proxy@node3" in proxy.run("group", "stop", "proxy@node33", status=2)
     proxy.run("resource", "fail", "proxy@node2/server")
@@ -199,3 +199,37 @@ def test_no_route_fails_or_stores_a_copy_if_it_gets_copies(proxy: CommandLine, t
                 route.method, path, json=body, params={"preview": "true"} if "preview" in route.query else {}
             )
             assert answer.status_code != 500, f"{route.method} {path}: {answer.text}"
+
+
+def test_health_check_of_a_copy_must_not_ask_the_node_with_the_address(proxy: CommandLine) -> None:
+    assert "127.0.0.1" in proxy.run("resource", "set", "proxy/server", "health_check=http://10.77.9.100/", status=2)
+    proxy.run("resource", "set", "proxy/server", "health_check=http://10.77.9.10/")
+
+
+def test_needed_copies_are_not_stopped_by_the_way(proxy: CommandLine) -> None:
+    assert "proxy-address" in proxy.run("resource", "stop", "proxy/server", status=2)
+    proxy.run("group", "stop", "proxy-address")
+    assert "needs a copy of proxy" in proxy.run("group", "destroy", "proxy", "--yes", status=2)
+    settle(proxy)
+    assert shown(proxy, "proxy")["state"] == "online"
+    assert shown(proxy, "proxy")["flags"] == []
+
+
+def test_lower_number_of_copies_keeps_the_one_with_the_address(proxy: CommandLine) -> None:
+    proxy.run("group", "move", "proxy-address", "--to", "node3")
+    settle(proxy)
+    proxy.run("group", "set", "proxy", "copies=2")
+    settle(proxy)
+    assert working_nodes(proxy.world.view, proxy.world.group_id("proxy")) == [1, 3]
+    proxy.run("group", "set", "proxy", "needs_labels=gpu")
+    assert "does not have the label gpu" in proxy.run("status", "--json")
+    proxy.run("node", "pause", "node2")
+    assert "quorate node resume node2" in proxy.run("group", "start", "proxy@node2", status=2)
+
+
+def test_maintenance_of_a_resource_is_for_one_copy(proxy: CommandLine) -> None:
+    view, group = proxy.world.view, proxy.world.group_id("proxy")
+    assert "proxy@node1/server" in proxy.run("resource", "maintenance", "proxy/server", "--reason", "work", status=2)
+    for words in (("proxy@node1/server",), ("proxy@node2/server",), ("proxy@node1/server", "--off")):
+        proxy.run("resource", "maintenance", *words, "--reason", "work")
+    assert [len(view.intent(f"{group}@{node}").resource_maintenance) for node in (1, 2, 3)] == [0, 1, 0]

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, assert_never
 
 from quorate.model.base import replace
+from quorate.model.resources.copies import stored_id
 from quorate.model.secret_mask import SecretMask
 from quorate.runtime.overriding import override
 from quorate.wire import host_channel as channel
@@ -33,22 +34,22 @@ class KnownSecrets:
 
     def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
         """Hide these parts of a secret property from now on."""
-        properties = self._values.setdefault(resource_id, {})
+        properties = self._values.setdefault(stored_id(resource_id), {})
         former = properties.get(name, [])
         if parts not in former:
             properties[name] = [*former, parts][-KEPT_VALUES:]
-            self._masks[resource_id] = SecretMask(
+            self._masks[stored_id(resource_id)] = SecretMask(
                 part for values in properties.values() for value in values for part in value
             )
 
     def forget(self, resource_id: str) -> None:
         """Forget the secrets of a resource that was deleted."""
-        self._values.pop(resource_id, None)
-        self._masks.pop(resource_id, None)
+        self._values.pop(stored_id(resource_id), None)
+        self._masks.pop(stored_id(resource_id), None)
 
     def mask_of(self, resource_id: str) -> SecretMask:
-        """Return the mask for the texts of one resource."""
-        return self._masks.get(resource_id, _NOTHING)
+        """Return the mask for the texts of one resource. A copy has its own id, and its type knows the stored one."""
+        return self._masks.get(stored_id(resource_id), _NOTHING)
 
     def hide_all(self, text: str) -> str:
         """Return a text without the secrets of any resource. Only root may see the result."""

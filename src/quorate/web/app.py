@@ -7,6 +7,7 @@ that only the console's own pages know, and must come from such a page.
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from urllib.parse import quote
@@ -226,7 +227,7 @@ class Console:
         return self._screen.show("groups.html", session, summary, "groups", content=content, links=links)
 
     async def _group(self, request: Request, session: str) -> Response:
-        name = request.path_params["name"]
+        name = request.path_params["name"].partition("@")[0]  # the page of a group shows its copies
         path = f"/v1/groups/{quote(name)}"
         summary, group, found, dependencies, changes, incidents = await asyncio.gather(
             self._screen.summary(session),
@@ -242,7 +243,7 @@ class Console:
         return self._screen.show("group.html", session, summary, "groups", content=content, month=month)
 
     async def _resource(self, request: Request, session: str) -> Response:
-        name = request.path_params["name"]
+        name = re.sub("@[^/]*", "", request.path_params["name"])
         path = f"/v1/resources/{quote(name, safe='')}"
         summary, resource, found, impact, changes = await asyncio.gather(
             self._screen.summary(session),

@@ -8,9 +8,10 @@ from quorate.api.call import Call, NoInput, always_met, one_change
 from quorate.api.handlers.can_run_handlers import objections_of_nodes, objections_to_values, running_copies
 from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult, delete
+from quorate.control.execution.copy_rules import copy_problems
 from quorate.control.execution.executor import execute, start_change
-from quorate.control.execution.lookup import find_node, find_resource
+from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.steady_start import NEW_CHECK_S, try_new_checks
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
@@ -20,6 +21,7 @@ from quorate.control.groups.start_on_node import group_online_at
 from quorate.control.history import set_properties as several
 from quorate.control.queries import resource_types
 from quorate.core.cluster_view import ClusterView
+from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.probation import check_id_of
@@ -102,6 +104,9 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     ignore = call.flag("ignore_locked")
 
     def take_offline(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+        deletion = [delete(keys.SPEC_GROUP + require(find_group, view, call.name).id)]
+        if problems := copy_problems(view, deletion, change_context.types):
+            raise Refused(problems)  # otherwise the group would be stopped, and then not deleted
         return groups.group_offline(view, call.name, change_context, ignore_locked=ignore)
 
     if call.is_preview and not take_offline(call.context.view, call.change_context()).writes:

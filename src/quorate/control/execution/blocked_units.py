@@ -10,5 +10,5 @@ from quorate.model.shown_text import listed
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
     """Return a warning if the cluster has systemd units. `machines` names those that leave."""
-    units = sorted(units_of(known.record for known in view.resources.values()))
+    units = sorted(units_of(known.record for known in view.stored_resources.values()))
     return [warning("units_stay_blocked", where="node", machines=machines, units=listed(units))] if units else []

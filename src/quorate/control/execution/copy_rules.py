@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from graphlib import CycleError, TopologicalSorter
 
@@ -37,6 +38,7 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
             if not may_be_copied(spec):
                 name, why = view.full_name(spec), _why_single(spec, types)
                 yield error("cannot_have_copies", where=f"resource.{name}", resource=name, why=why, group=group.name)
+    yield from _health_check_problems(view)
     known = ", ".join(sorted(group.name for group in view.copied.values())) or "there is none yet"
     for group in view.needing.values():
         for name in group.needs_copy_of:
@@ -52,6 +54,18 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
         TopologicalSorter(needs).prepare()
     except CycleError as circle:
         yield error("copies_need_each_other", where="needs_copy_of", circle=" → ".join(reversed(circle.args[1])))
+
+
+def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
+    """Yield a problem for each health check with which all copies would ask the one node that has an address."""
+    members = (spec for group in view.copied.values() for spec in view.resources_of.get(group.id, {}).values())
+    for spec in (one for one in members if one.health_check):
+        words = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))
+        for other in (known.record for known in view.stored_resources.values()):
+            is_single = other.type == "ip_address" and all(group.id != other.group for group in view.copied.values())
+            if is_single and (address := other.properties.get("address")) in words:
+                name = view.full_name(spec)
+                yield error("copies_check_one_node", where=f"resource.{name}", resource=name, address=address)
 
 
 def _why_single(spec: ResourceSpec, types: TypeCatalogue) -> str:

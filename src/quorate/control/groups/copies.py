@@ -6,7 +6,9 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import health_of, is_copy
+from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.placement.choose import objection
+from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
 from quorate.model import keys
 from quorate.model.base import replace
@@ -23,8 +25,10 @@ def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: Cha
     if node.node not in intent.stopped_on and health_of(view, copy) == "works":
         return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
     if copy not in view.groups and (why := objection(view, group, node.node, runs=True)) is not None:
+        steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
+        reason = in_words(view, why)
         raise Refused(
-            [error("node_cannot_own", where="group", group=group.name, node=node.name, reason=in_words(view, why))]
+            [error("copy_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
         )
     if not wants_online(intent):
         intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
@@ -56,8 +60,8 @@ def _change(
     return audited(change, context, verb, "group")
 
 
-def needed_problems(view: ClusterView, group: GroupSpec) -> list[Problem]:
-    """Return a problem if groups that should be online need the copies of this group."""
+def needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
+    """Return a problem if groups that should be online need the copies of this group. `name` is what stops."""
     names = [
         spec.name
         for spec in view.needing.values()
@@ -65,7 +69,7 @@ def needed_problems(view: ClusterView, group: GroupSpec) -> list[Problem]:
     ]
     if not names:
         return []
-    return [error("copies_needed", where="group", override="--force", group=group.name, needing=listed(sorted(names)))]
+    return [error("copies_needed", where="group", group=name, stored=group.name, needing=listed(sorted(names)))]
 
 
 def refuse_all_copies(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:

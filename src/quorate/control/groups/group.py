@@ -292,7 +292,7 @@ def group_offline(
     if not wants_online(intent) and intent.move is None:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
-    problems += [] if force else needed_problems(view, spec)
+    problems += [] if force else needed_problems(view, spec, spec.name)
     if problems:
         raise Refused(problems)
     wanted = replace(intent, persistent_state=False, own_states={}, stopped_on=(), move=None, resource_maintenance={})

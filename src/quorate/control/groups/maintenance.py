@@ -144,7 +144,7 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
         ("resource", view.resources[resource].record.name, one)
         for group in view.intents
         for resource, one in maintained(view, group, wall_s).items()
-        if resource in view.stored_resources
+        if resource in view.resources
     ]
     warnings = [
         warning(

@@ -5,11 +5,11 @@ from __future__ import annotations
 import zoneinfo
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
 from quorate.core.placement.choose import objection
-from quorate.core.placement.filters import BY_OTHERS
+from quorate.core.placement.filters import BY_COPIES, BY_OTHERS
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
+from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, quoted, similar_name, warning
 from quorate.model.resources.workload import GroupSpec, wants_online
@@ -23,7 +23,9 @@ def placement_warnings(view: ClusterView, spec: GroupSpec) -> tuple[Problem, ...
     if (spec.failback_window_start == -1) != (spec.failback_window_end == -1):
         missing = "failback_window_start" if spec.failback_window_start == -1 else "failback_window_end"
         found.append(warning("failback_window_half", where=f"properties.{missing}", property=missing))
-    return (*found, *_broken_rule_warnings(PlacementState(view), spec))
+    copies = (replace(spec, id=own, name=view.group_name(own)) for own in view.copies.get(spec.id, {}).values())
+    state = PlacementState(view)
+    return (*found, *(one for group in (spec, *copies) for one in _broken_rule_warnings(state, group)))
 
 
 def _source_warnings(view: ClusterView, spec: GroupSpec) -> list[Problem]:
@@ -54,17 +56,11 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     """Return a warning if the owner of a running group does not meet the placement rules of the group."""
     view = placement_state.view
     known = view.assignments.get(spec.id)
-    has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced
-    if (
-        not has_rules
-        or is_copy(spec.id)
-        or known is None
-        or known.record.phase != "run"
-        or not wants_online(view.intent(spec.id))
-    ):
+    has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced or spec.needs_labels
+    if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
         return []
     found = objection(placement_state, spec, known.record.owner)
-    if found is None or found.code not in BY_OTHERS | {"label_missing"}:
+    if found is None or found.code not in BY_OTHERS - BY_COPIES | {"label_missing"}:
         return []
     reason = in_words(view, found)
     return [warning("rule_broken", where=f"group.{spec.name}", group=spec.name, reason=reason)]

@@ -10,7 +10,7 @@ from quorate.control.execution.group_state import assignment_of, resource_fact
 from quorate.control.execution.lookup import find_resource, find_resource_or_copy, guard_group, guard_intent, require
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import refuse_all_copies
+from quorate.control.groups.copies import needed_problems, refuse_all_copies
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
@@ -77,6 +77,7 @@ def resource_offline(
     problems = (
         [] if ignore_locked else locked_problems(view, with_dependents(spec, view.resources_of.get(spec.group, {})))
     )
+    problems += needed_problems(view, view.groups[spec.group].record, view.full_name(spec)) if spec.critical else []
     if problems:
         raise Refused(problems)
     own, rest = {**intent.own_states, spec.id: False}, without_maintenance(intent, spec.id)

@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.disk_users import new_disk_problems
-from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.group_state import assignment_of, most_active, resource_fact
 from quorate.control.execution.lookup import find_group, find_nodes, find_resource, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, type_problem
 from quorate.control.execution.node_values import with_known_nodes, with_node_names, with_node_numbers
@@ -519,7 +519,7 @@ def _delayed_change_warnings(
     ]
     if not waiting:
         return []
-    names = ", ".join(waiting)
+    names, after = ", ".join(waiting), most_active(view, before)  # the remedy restarts one copy
     return [
         warning("takes_effect_at_next_online", where="properties", resource=view.resource_name(after), properties=names)
     ]

@@ -67,9 +67,15 @@ def change_group_intent(
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
-    if copy_node(group):  # a copy has nothing of its own but requests to fail or restart
+    if copy_node(group):  # only these requests can be about one copy
         stored = view.intent(stored_id(group))
-        intent = replace(stored, fail={**stored.fail, **intent.fail}, clear_failures=intent.clear_failures)
+        others = {own: one for own, one in stored.resource_maintenance.items() if copy_node(own) != copy_node(group)}
+        intent = replace(
+            stored,
+            fail={**stored.fail, **intent.fail},
+            resource_maintenance={**others, **intent.resource_maintenance},
+            clear_failures=intent.clear_failures,
+        )
     change = Change(
         guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
         writes=(put(keys.INTENT_GROUP + stored_id(group), intent),),

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
-from quorate.control.execution.group_state import assignment_of, shown_fact
+from quorate.control.execution.group_state import assignment_of, most_active, shown_fact
 from quorate.control.groups.resource_maintenance import maintenance_words
 from quorate.control.local_time import decision_time_at, time_words
 from quorate.core.cluster_view import ClusterView
@@ -88,7 +88,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
         yield "network_failure", fact.detail
     if wanted and fact.exhausted and fact.state in STOPPED_STATES:
         yield ("failed_for_good" if resource.critical else "failed_not_critical"), fact.detail
-    if on_probation(view, resource):
+    if on_probation(view, most_active(view, resource)):
         yield "on_probation", "it has not been online yet with its present configuration"
 
 

@@ -72,6 +72,7 @@ from quorate.core.quorum.outlook import quorum_status, storage_objection, storag
 from quorate.core.reasons import node_name
 from quorate.core.timing_advice import lease_advice, slowest_timings, takeover_bound_s
 from quorate.model.backup.archive import BackupStatus
+from quorate.model.base import replace
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.shown_text import counted, listed
@@ -236,8 +237,10 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
         return [warning("node_joining", where=f"node.{name}", node=name, steps=steps)]
     if runs_without_admission(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
-    member = view.authority.members.get(node)
-    why = f": {departure_words(member.record, partial(time_words, view, wall_s))}" if member is not None else ""
+    member = known.record if (known := view.authority.members.get(node)) is not None else None
+    if member is not None and member.proof == "ended" and view.node_intent(node).stopping:
+        member = replace(member, proof="released")  # the coordinator has recorded the end before the node could
+    why = f": {departure_words(member, partial(time_words, view, wall_s))}" if member is not None else ""
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
 

@@ -12,7 +12,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import copy_id
-from quorate.model.resources.workload import GroupSpec, Reason, wants_online
+from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
 from quorate.model.shown_text import counted
 
 
@@ -59,7 +59,7 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
             why = _trouble(view, group, copy, [one for one in waits if one.node == node])
             nodes.append(NodeCopy(node, copy, why, is_missing))
         elif not wants_online(intent) or node in intent.stopped_on:
-            nodes.append(NodeCopy(node, "", "it is stopped on request", is_missing=False))
+            nodes.append(NodeCopy(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
         elif (found := objection(state, group, node, runs=True)) is not None:
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
             nodes.append(NodeCopy(node, "", in_words(view, found), is_missing))
@@ -73,6 +73,10 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
 def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]) -> str:
     now = view.assignments[copy].record
     fact, members = view.fact(now), view.resources_of[copy]
+    if stopped := [
+        spec.name for spec in members.values() if spec.critical and not should_be_online(spec, view.intent(copy))
+    ]:
+        return f"resource {stopped[0]} is stopped on request"
     for resource, report in fact.resources.items() if fact is not None else ():
         if report.state != "online" and resource in members and (detail := report.detail or report.last_failure):
             return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"

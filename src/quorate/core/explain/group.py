@@ -41,6 +41,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_past, in_words, node_name, proof_sentence, state_words
 from quorate.core.suspend_limits import obstacle
 from quorate.model.base import LocalValue
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import (
     Assignment,
     GroupFact,
@@ -411,7 +412,7 @@ def _explain_resource(
     movable: bool,
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the statements that say why a resource is not online, and what would help."""
-    own = shlex.quote(view.resource_name(resource))
+    own = shlex.quote(view.resource_name(view.resources[stored_id(resource.id)].record))
     if not should_be_online(resource, view.intent(group.id)):
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
     if (state is None or state.state == "offline") and creates_first_data(view, resource):

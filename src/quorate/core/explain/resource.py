@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
@@ -218,6 +219,8 @@ def _if_it_fails(
         sentences.append(f"it is restarted on its node, at most {times(resource.restart_threshold)}{period}{rest}")
     if not resource.critical:
         sentences.append("it is not critical, so the group keeps running without it")
+    elif is_copy(resource.id):
+        sentences.append("after that, this copy has failed, and groups that need it move to another node")
     elif resource.restart_action == 2 and on_probation(view, resource):
         sentences.append("it is on probation: it has never worked with these settings, so it causes no failover")
     elif resource.restart_action == 2:

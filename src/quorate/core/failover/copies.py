@@ -207,8 +207,9 @@ class _Copies:
 
     def _worth(self, now: Assignment) -> tuple[bool, bool, bool, int]:
         """Return the key by which the copy that is missed least comes first."""
-        works, is_needed = health_of(self._view, now.group) == "works", bool(groups_that_need(self._view, now.group))
-        return works, is_needed, now.owner in self._group.preferred_owners, -now.owner
+        health = health_of(self._view, now.group)
+        is_needed = health in {"works", "starts"} and bool(groups_that_need(self._view, now.group))
+        return is_needed, health == "works", now.owner in self._group.preferred_owners, -now.owner
 
     def _failed_check(self, now: Assignment, other: int) -> Reason | None:
         """Return the check that has failed on the node of a copy, if the other node has passed it since."""

@@ -8,7 +8,7 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "name_of_a_copy": Message(
-        "{name:NAME} belongs to one copy, but this command changes all copies alike",
+        "{name:NAME} belongs to one copy, but this command is about all copies alike",
         remedy="name {stored:NAME} instead. A single copy can be started, stopped, restarted, shown and explained",
         cause="The copies of a group share their settings. `NAME@NODE=VALUE` sets a property for one node.",
     ),
@@ -19,7 +19,7 @@ PROBLEMS: Final[Messages] = {
         status=404,
     ),
     "name_one_copy": Message(
-        "group {group:GROUP} has copies, and this would stop all of them at once",
+        "group {group:GROUP} has copies, and this command is for one copy at a time",
         remedy="name one copy after the other, such as {example:NAME}",
         cause="The command acts on a program that runs, and each node runs one of its own.",
         status=409,
@@ -32,13 +32,13 @@ PROBLEMS: Final[Messages] = {
     ),
     "copies_needed": Message(
         "{group:GROUP} cannot stop while other groups need it: {needing:GROUPS}",
-        remedy="stop these groups first, or add --force: they then keep running without it",
+        remedy="stop these groups first. Or let them run without it: quorate group stop {stored!q} --force",
         cause="The groups name it in `needs_copy_of`, and should be online.",
         status=409,
     ),
     "cannot_have_copies": Message(
         "resource {resource:RESOURCE} cannot be in a group with copies: {why:REASON}",
-        remedy="put it into a group of its own, and give that group needs_copy_of={group:GROUP}; or set copies=1",
+        remedy="let group {group:GROUP} run once; or put the resource into another group, with needs_copy_of",
         cause="An address, a disk, a database or a scheduled job must be active on one node only.",
         status=409,
     ),
@@ -60,15 +60,26 @@ PROBLEMS: Final[Messages] = {
         cause="Other changes of `copies` only start or stop single copies.",
     ),
     "copy_stays_as_it_is": Message(
-        "{name:COPY} stays as it is for now: {reason:REASON}",
+        "{name:NAME} keeps running, but not yet as requested: {reason:REASON}",
         remedy="the request still holds. See what would help: quorate explain group {group!q}",
-        cause="Other groups need the copy, or it is the last one that works, or the group has enough copies.",
+        cause="A copy has failed, or other groups need it, or it is the last one that works.",
         status=409,
     ),
     "service_without_copies": Message(
         "a service made with {option:OPTION} must be active on one node only, so it cannot have copies",
         remedy="leave out --copies. It goes with --unit, --program, --agent and --container",
         cause="Disks, shares, virtual machines and addresses exist once. Databases have replicas instead.",
+    ),
+    "copies_check_one_node": Message(
+        "the health check of resource {resource:RESOURCE} names {address:ADDRESS}, which only one node has",
+        remedy="name 127.0.0.1 instead, so that each copy checks itself",
+        cause="All copies would check the same node, and would all be restarted if that one hangs.",
+    ),
+    "copy_cannot_start": Message(
+        "group {group:GROUP} can have no copy on {node}: {reason:REASON}",
+        remedy="{steps:what lets the node take the group}",
+        cause="The node takes no groups at present, or lacks something that the group needs.",
+        status=409,
     ),
     "copies_missing": Message(
         "group {group:GROUP} works on {place:PLACE}: {why:REASON}",

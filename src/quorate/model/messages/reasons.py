@@ -101,7 +101,7 @@ REASONS: Final[Messages] = {
     ),
     "copy_surplus": Message(
         "only {detail:NUMBER} copies should run",
-        cause="`copies` was lowered. Copies that do not work stop first, then those that no other group needs.",
+        cause="`copies` was lowered. Copies that other groups need stop last, and those that do not work stop first.",
     ),
     "destination_lost": Message(
         "the target of the move cannot take the group any more, so the group goes to {node}",

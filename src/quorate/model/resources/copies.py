@@ -54,15 +54,15 @@ def resource_of_copy(spec: ResourceSpec, node: int) -> ResourceSpec:
 
 
 def intent_of_copy(intent: GroupIntent, node: int) -> GroupIntent:
-    """Return the intent of the copy on one node. A request to fail or restart is stored for one copy only."""
+    """Return the intent of the copy on one node. Failures, restarts and maintenances of resources are for one copy."""
 
-    def for_copy(table: dict[str, T]) -> dict[str, T]:
-        return {copy_id(resource, node): entry for resource, entry in table.items()}
+    def of_copy(table: dict[str, T]) -> dict[str, T]:
+        return {resource: entry for resource, entry in table.items() if copy_node(resource) == node}
 
     return replace(
         intent,
-        own_states=for_copy(intent.own_states),
-        resource_maintenance=for_copy(intent.resource_maintenance),
-        fail={resource: request for resource, request in intent.fail.items() if copy_node(resource) == node},
+        own_states={copy_id(resource, node): state for resource, state in intent.own_states.items()},
+        resource_maintenance=of_copy(intent.resource_maintenance),
+        fail=of_copy(intent.fail),
         move=None,
     )

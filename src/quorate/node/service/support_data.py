@@ -165,7 +165,7 @@ def without_secrets(text: str, secrets: SecretMask) -> str:
 
 def _logged_lines(folder: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
     """Yield the lines of a resource from the ends of the present and the former log of the service, newest first."""
-    mark = f'"resource": "{request.resource}"'.encode()
+    mark = f'"resource": "{request.resource}'.encode()  # the id of a copy begins with it
     for name in ("service.log", "service.log.1"):
         try:
             with (folder / name).open("rb") as log:

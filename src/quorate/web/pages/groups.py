@@ -7,7 +7,6 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import AT
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
@@ -203,7 +202,6 @@ class GroupPage(LocalValue):
     place: str
     """Where a group with copies works, in words. Empty for other groups."""
     copies: tuple[tuple[CopyView, Sign], ...]
-    is_copy: bool
     settings: tuple[tuple[str, str], ...]
     history: tuple[ChangeLine, ...]
 
@@ -262,7 +260,6 @@ def group_page(
             )
             for one in (group.copies.nodes if group.copies else ())
         ),
-        is_copy=AT in group.name,
         settings=_settings(group, len(summary.status.nodes)),
         history=tuple(latest_lines(summary.clock, changes, incidents.incidents)),
     )
