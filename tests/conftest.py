@@ -75,6 +75,7 @@ TOGETHER = (
         "test_replicated_database",
         "test_drills_on_nodes",
         "test_checks_on_nodes",
+        "test_copies_on_nodes",
         "test_upgrades_in_place",
         "test_programs_in_the_cluster",
         "test_overload",
