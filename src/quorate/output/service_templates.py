@@ -81,7 +81,7 @@ _ROUTING: Final = tuple(
             "route_tables", "Route tables", "for routes of AWS, such as rtb-0a1b,rtb-0c2d", option="--route-tables"
         ),
         Question("token", "API token", "for Hetzner", is_secret=True),
-        Question("cloud_command", "Cloud command", "for another provider", option="--cloud-command"),
+        Question("cloud_command", "Cloud program", "for another provider", option="--cloud-command"),
     )
 )
 CLOUD: Final = "cloud"

@@ -9,10 +9,8 @@ from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import counted, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
-from quorate.output.checks import check_page, checks_page
 from quorate.output.copies import copies_section, place_of
 from quorate.output.explain import group_page, node_page, resource_page
-from quorate.output.fencing import fence_page, fence_table, fence_test_page
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.output.incidents import incident_list_page, incident_page
 from quorate.output.networks import interface_page, interface_table, matrix_page, network_page, network_table
@@ -74,10 +72,10 @@ def page_of(value: Value) -> Page:
         case ResourceList():
             table = _resources(value.resources, with_group=True)
             return Page((Section(table=table), *rest_of_list(len(value.resources), value.total, "resource")))
-        case CheckList():
-            return checks_page(value)
-        case CheckView():
-            return check_page(value)
+        case CheckList() | CheckView():
+            from quorate.output.checks import check_page, checks_page  # everyday commands do not need these pages
+
+            return checks_page(value) if isinstance(value, CheckList) else check_page(value)
         case AlertReceiverList():
             return receivers_page(value)
         case AlertReceiverView():
@@ -86,12 +84,12 @@ def page_of(value: Value) -> Page:
             return alerts_page(value)
         case AlertTest():
             return alert_test_page(value)
-        case FenceDeviceList():
-            return fence_table(value)
-        case FenceDeviceView():
-            return fence_page(value)
-        case FenceTest():
-            return fence_test_page(value)
+        case FenceDeviceList() | FenceDeviceView() | FenceTest():
+            from quorate.output.fencing import fence_page, fence_table, fence_test_page
+
+            if isinstance(value, FenceTest):
+                return fence_test_page(value)
+            return fence_table(value) if isinstance(value, FenceDeviceList) else fence_page(value)
         case NetworkList():
             return Page((Section(table=network_table(value.networks)),))
         case InterfaceList():
