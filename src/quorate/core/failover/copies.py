@@ -243,7 +243,7 @@ _FINAL = frozenset({"node_stopping", "node_evicted_soon"})
 def follow_copies(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group to a node on which the copies that it needs work, if one has failed or ends on its own node.
+    """Move a group if a copy that it needs has failed or stops on its node. It goes where all these copies work.
 
     A copy that only restarts moves nothing. If no other node is better, the group stays as it is.
     """
