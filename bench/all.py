@@ -75,6 +75,7 @@ BENCHMARKS: Final = (
     Benchmark("disks_and_addresses", quick="--addresses 50 --runs 1"),
     Benchmark("outages", 30, BOTH, "--runs 3"),
     Benchmark("replicated_database", 40, BOTH, "--runs 3"),
+    Benchmark("replicated_disk", 90, quick="--failures 3"),
     Benchmark("network_loss", profiles=("fast",), quick="--runs 2"),
     Benchmark("silences", 15, ("default",), "--seconds 2,10 --programs 50"),
     Benchmark("recorded", 15, ("default",)),

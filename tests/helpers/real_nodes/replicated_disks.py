@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import promises
-from real_nodes.virtual_labs import Machines
+from real_nodes.virtual_labs import Machines, virtual_machines
 
 from quorate.lab.qemu import CONSOLE_LOG
 
@@ -40,8 +41,6 @@ class WrittenDisk:
 
     def __init__(self, machines: Machines) -> None:
         self.machines, self.lab = machines, machines.lab
-        self.pauses_s: list[float] = []
-        """For each failure of `survive`: the seconds of the machines until the next block was reported."""
 
     def create(self) -> None:
         """Create the group, and wait until the primary relies on its standby."""
@@ -76,9 +75,8 @@ class WrittenDisk:
         def is_protected() -> bool:
             roles.clear()
             roles.update(self.roles(1))
-            return roles.keys() == {"primary", "complete"} and roles == self.roles(
-                2
-            )  # a node that returns has old data
+            # A node that returns has old data, so both must agree.
+            return roles.keys() == {"primary", "complete"} and roles == self.roles(2)
 
         self.machines.until("the primary relies on its standby", is_protected, limit_s)
         self.until_writing(roles["primary"])
@@ -95,15 +93,19 @@ class WrittenDisk:
         before = len(self.reports(number))
         self.machines.until(f"node {number} writes", lambda: len(self.reports(number)) > before + 1, every_s=0.05)
 
-    def survive(self, survivor: int, fail: Callable[[], object], mend: Callable[[], object]) -> None:
-        """Cause a failure, wait until a node writes without the other one, and then end the failure."""
+    def survive(self, survivor: int, fail: Callable[[], object], mend: Callable[[], object]) -> float:
+        """Cause a failure, wait until a node writes without the other one, and then end the failure.
+
+        Return the seconds of the machines in which no block was written.
+        """
         began_s = self.machines.now_s()
         fail()
         self.until_writing(survivor)
-        self.pauses_s.append(self.machines.now_s() - began_s)
+        pause_s = self.machines.now_s() - began_s
         self.machines.until(f"node {survivor} is alone", lambda: self.is_alone(survivor))
         self.until_writing(survivor)
         mend()
+        return pause_s
 
     def is_alone(self, number: int) -> bool:
         """Return True if a node says that it is primary, and does not rely on its standby."""
@@ -133,8 +135,19 @@ class WrittenDisk:
         self.machines.quorate("group", "start", "files")
 
 
-Failure = Callable[[WrittenDisk, int], object]
-"""Causes a failure, and ends it. It gets the node of the primary."""
+@contextlib.contextmanager
+def written_disk() -> Iterator[WrittenDisk]:
+    """Run two nodes with a witness host, and the group whose program writes."""
+    with virtual_machines(3, disks_mib=(32,)) as machines:
+        machines.form(2)
+        machines.add_witness(3)
+        disk = WrittenDisk(machines)
+        disk.create()
+        yield disk
+
+
+Failure = Callable[[WrittenDisk, int], float | None]
+"""Causes a failure, and ends it. It gets the node of the primary. If the group goes on, it returns the pause."""
 Fault = Callable[[WrittenDisk, int], tuple[Callable[[], object], Callable[[], object]]]
 """Returns how the fault of a node begins, and how it ends."""
 
@@ -174,15 +187,16 @@ def _during_copy(fault: Fault, *, hits_primary: bool) -> Failure:
     return run
 
 
-def _kill(process: str) -> Failure:
-    def run(disk: WrittenDisk, primary: int) -> None:
-        files = {name for number in (1, 2) for name, _ in disk.reports(number)}
-        disk.lab.kill(primary, [process])
-        disk.machines.until(
-            "a new program writes", lambda: any(one[0] not in files for n in (1, 2) for one in disk.reports(n))
-        )
+def _kill_sentinel(disk: WrittenDisk, primary: int) -> None:
+    files = {name for number in (1, 2) for name, _ in disk.reports(number)}
+    disk.lab.kill(primary, ["sentinel"])
+    disk.machines.until(
+        "a new program writes", lambda: any(one[0] not in files for n in (1, 2) for one in disk.reports(n))
+    )
 
-    return run
+
+def _move(disk: WrittenDisk, primary: int) -> None:
+    disk.machines.quorate("group", "move", "files", "--to", f"node{3 - primary}", "--wait")
 
 
 FAILURES: dict[str, Failure] = {
@@ -193,8 +207,6 @@ FAILURES: dict[str, Failure] = {
         f"{name} of the primary in a copy": _during_copy(_FAULTS[name], hits_primary=True)
         for name in ("power", "cut", "pause")
     },
-    "sentinel of the primary": _kill("sentinel"),
-    "move": lambda disk, primary: disk.machines.quorate(
-        "group", "move", "files", "--to", f"node{3 - primary}", "--wait"
-    ),
+    "sentinel of the primary": _kill_sentinel,
+    "move": _move,
 }
