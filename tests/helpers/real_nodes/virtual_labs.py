@@ -21,7 +21,7 @@ from real_nodes.made_labs import lab_folder
 
 from quorate.lab import backends, qemu
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT, CONTROL_NETWORK, Hardware
+from quorate.lab.plan import CLIENT, CONTROL_NETWORK, SWITCH, Hardware
 from quorate.runtime.clock import boot_time_s
 
 ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1800)]
@@ -74,6 +74,12 @@ class Machines:
         assert done.returncode == 0, f"{script} on {number}: status {done.returncode}: {done.stdout}{done.stderr}"
         return done.stdout
 
+    def copy(self, number: int, file: Path, target: str) -> None:
+        """Copy a file of this computer to a machine."""
+        command = self.lab.backend.command(self.lab.machine(number), ("sh", "-c", f"cat >{target}"))
+        with file.open("rb") as content:
+            subprocess.run(command, stdin=content, timeout=LIMIT_S * self.slow, check=True)
+
     def try_quorate(self, *words: str, on: int = 0) -> subprocess.CompletedProcess[str]:
         """Run `quorate ...` on the client, where it is quick. It asks node `on`, or else the first node that runs."""
         endpoint = f"https://{CONTROL_NETWORK.address(on or next(filter(self.is_running, self.nodes)))}:7400"
@@ -90,7 +96,7 @@ class Machines:
         """Return the answer of `quorate ... --json`, or nothing if the node cannot answer."""
         done = self.try_quorate(*words, "--json", on=on)
         if done.returncode:
-            print(f"quorate {' '.join(words)}: {done.stdout}{done.stderr}")  # for the report of a failed test
+            print("quorate", *words, *(done.stdout + done.stderr).split())  # for the report of a failed test
         return {} if done.returncode else dict(json.loads(done.stdout))
 
     def is_running(self, number: int) -> bool:
@@ -127,9 +133,13 @@ class Machines:
 
         self.until(f"all nodes and {voters} voters are up", lambda: all(map(is_complete, self.nodes)), 2 * LIMIT_S)
 
+    def holder(self) -> int:
+        """Return the node that controls the quorum storage, or 0."""
+        return int((self.shown("quorum", "show").get("holder") or "0").removeprefix("node"))
+
     def holder_and_other(self) -> tuple[int, int]:
         """Return the node that controls the quorum storage, and the other of two nodes."""
-        return {"node1": (1, 2), "node2": (2, 1)}[self.shown("quorum", "show")["holder"]]
+        return {1: (1, 2), 2: (2, 1)}[self.holder()]
 
     def change_without(self, number: int, text: str) -> None:
         """Cut two nodes apart, and make a change that only the other node and the quorum storage have."""
@@ -173,6 +183,11 @@ class Machines:
     def set_failing(self, number: int, disk: str = "data1", *, failing: bool) -> None:
         """Let every read and write of a data disk end with an error, or let the disk work again."""
         self.lab.virtual.set_failing(self.lab.machine(number), disk, failing=failing)
+
+    def on_switch(self, *words: str) -> None:
+        """Run a command in the network of the switch."""
+        switch = next(machine for machine in self.lab.plan.machines if machine.name == SWITCH)
+        subprocess.run(self.lab.virtual.network_command(switch, words), check=True)
 
     def set_link(self, number: int, network: str, *, up: bool) -> None:
         """Pull or plug a cable. Other than with `lab.cut`, the machine sees that the link is lost."""

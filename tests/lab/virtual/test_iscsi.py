@@ -86,9 +86,7 @@ def test_groups_run_on_when_the_holder_loses_its_storage_cable(machines: Machine
     holder, other = machines.holder_and_other()
     first, second = beacons.add("first", holder), beacons.add("second", other)
     machines.set_link(holder, "san1", up=False)
-    machines.until(
-        "the other node has the disk", lambda: machines.shown("quorum", "show").get("holder") == f"node{other}"
-    )
+    machines.until("the other node has the disk", lambda: machines.holder() == other)
     machines.until_complete(voters=3)
     machines.set_link(holder, "san1", up=True)  # the commands that have waited now reach the disk
     beacons.keeps_running(first, WIDE.takeover_bound_s)

@@ -1,11 +1,13 @@
-"""Two nodes with a watchdog device and a witness host: a hang, a reboot, pauses, and a limit of memory."""
+"""Two nodes with a watchdog device and a witness host: a hang, a reboot, pauses, limits, and an upgrade in place."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from real_nodes.beacons import STEP_S, Beacons, late_reports
+from real_nodes.built_packages import build_package
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
 from quorate.core.authority.timings import WIDE
@@ -73,10 +75,34 @@ def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less
     machines.until("the group that needs fencing runs again", lambda: len(beacons.of("fenced")) > known)
 
 
-def test_program_fails_at_its_limit_of_memory_and_the_cluster_names_it(machines: Machines) -> None:
-    limit, command = "max_memory_mib=20", "dd if=/dev/zero of=/dev/null bs=40M"
+@pytest.mark.parametrize(
+    ("limit", "command"),
+    [
+        ("max_memory_mib=20", "dd if=/dev/zero of=/dev/null bs=40M"),
+        ("max_processes=2", "sh -c 'sleep 60 & sleep 60 & sleep 60 & wait'"),
+    ],
+    ids=["memory", "processes"],
+)
+def test_program_fails_at_its_limit_and_the_cluster_names_it(machines: Machines, limit: str, command: str) -> None:
     machines.quorate("add", "greedy", "--program", command, "user=root", limit, "--no-start")
     machines.quorate("group", "start", "greedy")
-    machines.until("the limit is named", lambda: limit in machines.quorate("explain", "resource", "greedy/server"))
+    reason = f"after it had reached {limit}"
+    machines.until("the limit is named", lambda: reason in machines.quorate("explain", "resource", "greedy/server"))
     machines.quorate("group", "stop", "greedy", "--wait")
     machines.quorate("group", "destroy", "greedy", "--yes")
+
+
+def test_upgrade_in_place_keeps_the_group_and_hands_the_armed_watchdog_over(
+    machines: Machines, beacons: Beacons, tmp_path: Path
+) -> None:
+    machines.copy(1, build_package(tmp_path, "0.2", "--local"), "/root/new.deb")
+    started, boot = beacons.add("upgraded", 1, proof="watchdog"), machines.boot_id(1)
+    machines.run(1, "dpkg -i /root/new.deb; sync", limit_s=180)
+    machines.quorate("node", "upgrade", "node1", "--wait")
+    (sentinel,) = machines.lab.status()[0][0].processes["sentinel"]
+    assert machines.run(1, f"cat /proc/{sentinel}/cmdline").startswith("/usr/lib/quorate/0.2/")
+    beacons.keeps_running(started, TIMEOUT_S + 2)
+    assert (machines.boot_id(1), machines.run(1, STATE)) == (boot, "active\n")
+    machines.run(1, "pkill -STOP -f '^/usr/lib/quorate/.*/python'")
+    beacons.until_on("upgraded", 2)
+    machines.until_booted_again(1, boot)

@@ -1,0 +1,123 @@
+"""Two nodes and a witness host on a bond with VLANs: pulled cables, delay and loss, and a silence.
+
+All networks of the cluster and the service address are on the one bond, so nothing else can hide its failure.
+Machine 3 is the witness host, and also the client of the address.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from real_nodes.beacons import Beacons
+from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
+
+from quorate.core.authority.timings import WIDE
+from quorate.lab.plan import CLUSTER_NETWORKS, STORAGE_NETWORKS
+
+pytestmark = ON_VIRTUAL_MACHINES
+ADDRESS = "10.77.30.80"
+CABLES = ("a", "san1")
+BOND = r"""
+cd /etc/systemd/network
+rm 50-net-a.network 50-net-b.network 50-net-san1.network
+ip address flush net-a; ip address flush net-b; ip address flush net-san1
+file() { name=$1; shift; printf '%s\n' "$@" >40-$name; }
+file bond0.netdev [NetDev] Name=bond0 Kind=bond [Bond] Mode=active-backup MIIMonitorSec=100ms
+file cables.network [Match] 'Name=net-a net-san1' [Network] Bond=bond0
+file bond0.network [Match] Name=bond0 [Network] Address=10.77.1.$number/24 VLAN=bond0.2 VLAN=bond0.30
+for id in 2 30; do
+  file bond0.$id.netdev [NetDev] Name=bond0.$id Kind=vlan [VLAN] Id=$id
+  file bond0.$id.network [Match] Name=bond0.$id [Network] Address=10.77.$id.$number/24
+done
+systemctl restart systemd-networkd
+/lib/systemd/systemd-networkd-wait-online -i bond0.2 -i bond0.30
+"""
+
+
+@pytest.fixture(scope="module")
+def machines() -> Iterator[Machines]:
+    with virtual_machines(3) as made:
+        for machine in made.lab.plan.node_machines:
+            made.on_switch("ip", "link", "set", machine.port(STORAGE_NETWORKS[0]), "master", CLUSTER_NETWORKS[0].bridge)
+            made.run(machine.number, f"number={machine.number}; {BOND}")
+        made.form(2)
+        made.add_witness(3)
+        yield made
+
+
+def _until_address_on(machines: Machines, node: int) -> None:
+    """Wait until the client gets answers, and knows the hardware address of this node without having asked again."""
+    card = machines.run(node, "cat /sys/class/net/bond0/address").strip()
+    machines.until(f"node {node} has announced", lambda: card in machines.run(3, f"ip neighbour show {ADDRESS}"))
+    machines.run(3, f"ping -c 1 -w 10 {ADDRESS}")
+
+
+def _active_cable(machines: Machines, node: int) -> str:
+    return machines.run(node, "cat /sys/class/net/bond0/bonding/active_slave").strip().removeprefix("net-")
+
+
+def test_address_on_a_vlan_outlasts_one_cable_of_the_bond_and_moves_without_both(
+    machines: Machines, beacons: Beacons
+) -> None:
+    started = beacons.add("web", 1, "--address", f"{ADDRESS}/24")
+    machines.run(3, f"ping -c 1 -w 10 {ADDRESS}")
+    pulled = _active_cable(machines, 1)
+    machines.set_link(1, pulled, up=False)
+    beacons.keeps_running(started, WIDE.takeover_bound_s)
+    assert _active_cable(machines, 1) == next(cable for cable in CABLES if cable != pulled)
+    _until_address_on(machines, 1)
+
+    machines.set_link(1, _active_cable(machines, 1), up=False)
+    moved = beacons.until_on("web", 2)
+    _until_address_on(machines, 2)
+    for cable in CABLES:
+        machines.set_link(1, cable, up=True)
+    machines.until_complete(voters=3)
+    assert ADDRESS not in machines.run(1, "ip address")
+
+    machines.run(2, "systemctl restart systemd-networkd")  # as an upgrade of systemd does
+    beacons.keeps_running(beacons.until_on(moved.group, 2), WIDE.takeover_bound_s)
+    _until_address_on(machines, 2)
+
+
+def test_delay_and_loss_stop_no_group_and_no_move(machines: Machines, beacons: Beacons) -> None:
+    first, second = beacons.add("first", 1), beacons.add("second", 2)
+    cables = (CLUSTER_NETWORKS[0], STORAGE_NETWORKS[0])
+    for machine in machines.lab.plan.node_machines:
+        machines.lab.virtual.delay(machine, cables, 40, 5)
+    assert float(machines.run(1, "ping -c 1 -w 10 10.77.2.2").split("time=")[1].split()[0]) >= 80
+    beacons.keeps_running(first, 4 * WIDE.takeover_bound_s)
+    machines.quorate("group", "move", "first", "--to", "node2", "--wait")
+    beacons.until_on("first", 2)
+    beacons.keeps_running(second, 0)
+    for machine in machines.lab.plan.node_machines:
+        machines.lab.virtual.delay(machine, cables, 0, 0)
+
+
+def _pull_all(machines: Machines, numbers: tuple[int, ...], *, up: bool) -> None:
+    """Drop the frames of these machines in the switch, so that their links stay up."""
+    for machine in map(machines.lab.machine, numbers):
+        for network in (CLUSTER_NETWORKS[0], STORAGE_NETWORKS[0]):
+            bridge = ("master", CLUSTER_NETWORKS[0].bridge) if up else ("nomaster",)
+            machines.on_switch("ip", "link", "set", machine.port(network), *bridge)
+
+
+def test_program_is_frozen_in_a_silence_and_killed_frozen_after_a_takeover(
+    machines: Machines, beacons: Beacons
+) -> None:
+    def is_frozen() -> bool:
+        events = "cat /sys/fs/cgroup$(cut -d: -f3 /proc/$(pgrep -f 'beacon froze[n]')/cgroup)/cgroup.events"
+        return "frozen 1" in machines.run(1, events)
+
+    started = beacons.add("frozen", 1)
+    _pull_all(machines, (1, 2), up=False)
+    machines.until("the kernel has frozen the program", is_frozen)
+    _pull_all(machines, (1, 2), up=True)
+    beacons.keeps_running(started, WIDE.takeover_bound_s)
+
+    _pull_all(machines, (1,), up=False)
+    beacons.until_on("frozen", 2)
+    assert is_frozen()
+    _pull_all(machines, (1,), up=True)
+    machines.until("the old program has ended", lambda: machines.attempt(1, "pgrep -f 'beacon froze[n]'").returncode)
