@@ -6,6 +6,7 @@ import contextlib
 import math
 
 import pytest
+from real_nodes.made_labs import shown
 from real_nodes.overload import NodeLogs, busy_programs
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch
 
@@ -22,6 +23,7 @@ def upgrade(cluster: Cluster, count: int) -> None:
     for number in range(count):
         asked = nodes[(number + number // 3) % 3]
         assert "upgraded" in cluster.scenario.cli(asked, "node", "upgrade", nodes[number % 3], "--wait")
+        assert shown(cluster.lab, "status", on=cluster.lab.machine(nodes[number % 3]).number), "its API does not listen"
 
 
 @pytest.mark.parametrize(

@@ -359,6 +359,18 @@ def test_unused_file_system_is_unmounted_before_its_end_is_proven(disk: tuple[st
     assert (ending.si_status, file_systems.is_released(device)) == (0, True)
 
 
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_mount_that_a_lease_has_left_is_removed_before_the_disk_is_reserved(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    """A loop device cannot be reserved, so the start gets no further than that."""
+    mount("--mkdir", disk[0], tmp_path / "data")
+    file_systems.shut_down(mount_of(tmp_path / "data"))
+    service.send(opened(disk, tmp_path / "data", reservation="required"), Online("r", 1))
+    service.until(lambda report: "reserv" in repr(report))
+    assert file_systems.is_released(disk[0])
+
+
 def test_mount_does_not_use_blocks_that_this_node_has_read_before_another_node_changed_them(
     service: ServiceEnd, tmp_path: Path
 ) -> None:

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.adapters.kernel import netlink
+from quorate.runtime import netlink
 
 MANY_ZEROS = st.lists(st.sampled_from([0, 0, 0, 1, 0xABC, 0xFFFF]), min_size=8, max_size=8).map(
     lambda groups: ipaddress.IPv6Address(sum(group << 16 * at for at, group in enumerate(groups)))

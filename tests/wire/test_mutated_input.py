@@ -27,7 +27,7 @@ from in_soak import SEED, first
 
 from quorate.adapters import pki
 from quorate.adapters.etcd import log_end, messages, peers, protobuf
-from quorate.adapters.kernel import arp, ndp, netlink
+from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
 from quorate.api.inputs import read_body
@@ -61,6 +61,7 @@ from quorate.wire import (
     heartbeat,
     holdings,
     host_channel,
+    netlink,
     probe_permit,
     quorum_channel,
     seen_logs,  # fmt: skip

@@ -45,8 +45,8 @@ class Mounts(Protocol):
     async def claim(self, devices: Sequence[str]) -> None:
         """Record in the cluster that these are all block devices of this resource. Call it before you write to them.
 
-        A disk is known by its UUID. The claim lasts until the next call, or until the resource is deleted. Raise
-        DiskTaken, MountFailed or DeviceMissing.
+        A disk is known by its UUID. The claim lasts until the next call, or until the resource is deleted. Mounts
+        that the end of a lease has left are removed. Raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
         """
         ...
 

@@ -9,7 +9,7 @@ import struct
 from dataclasses import dataclass
 from typing import Final
 
-from quorate.adapters.kernel.netlink import address_bytes, address_text
+from quorate.runtime.netlink import address_bytes, address_text
 
 ETHER_TYPE: Final = 0x0806
 BROADCAST: Final = b"\xff" * 6

@@ -11,7 +11,7 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from quorate.adapters.kernel.netlink import address_bytes, address_text
+from quorate.runtime.netlink import address_bytes, address_text
 
 ETHER_TYPE: Final = 0x86DD
 _ICMPV6: Final = 58

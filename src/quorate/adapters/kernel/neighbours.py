@@ -26,7 +26,7 @@ from types import ModuleType
 from typing import Final
 
 from quorate.adapters.kernel import arp, ndp
-from quorate.adapters.kernel.netlink import address_bytes, address_text
+from quorate.runtime.netlink import address_bytes, address_text
 from quorate.runtime.threads import start_thread
 
 PROBE_COUNT: Final = 3

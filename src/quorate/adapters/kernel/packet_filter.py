@@ -22,8 +22,8 @@ import socket
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.adapters.kernel import netlink
 from quorate.adapters.kernel import packet_filter_rules as rules
+from quorate.runtime import netlink
 
 DEFAULT_TABLE: Final = "quorate"
 _NETLINK_NETFILTER: Final = 12

@@ -26,8 +26,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from quorate.adapters.kernel import netlink
-from quorate.adapters.kernel.netlink import attribute, nested, text
+from quorate.runtime import netlink
+from quorate.runtime.netlink import attribute, nested, text
 
 FAMILY_IP: Final = 2
 FAMILY_ARP: Final = 3

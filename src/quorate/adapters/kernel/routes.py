@@ -12,7 +12,7 @@ import socket
 import struct
 from typing import Final
 
-from quorate.adapters.kernel import netlink
+from quorate.runtime import netlink
 
 _NEW_ADDRESS: Final = 20
 _DELETE_ADDRESS: Final = 21

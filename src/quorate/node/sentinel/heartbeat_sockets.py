@@ -26,11 +26,11 @@ from typing import Final
 
 from quorate.adapters.kernel.announcer import Announcer
 from quorate.adapters.kernel.interfaces import Link, links_and_addresses
-from quorate.adapters.kernel.netlink import address_bytes
 from quorate.core.authority.heartbeat_intervals import routed
 from quorate.core.network.address_announcements import Announcements
 from quorate.node.hardening import log
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
+from quorate.runtime.netlink import address_bytes
 from quorate.wire import heartbeat as frames
 from quorate.wire import probe_permit
 

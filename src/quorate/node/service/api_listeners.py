@@ -50,8 +50,9 @@ class ApiListeners:
         self._server: ApiServer | None = None
         self._forwarder: Forwarder | None = None
         self._console_proxy: ConsoleProxy | None = None
-        self._changing_cluster_listeners = asyncio.Lock()
         """Passes browsers on to the web console. None if this node has no console."""
+        self._changing_cluster_listeners = asyncio.Lock()
+        self.listening = asyncio.Event()
         self._own_addresses = set[str]()
         """The addresses of this node at which it listens. Empty until the API has started."""
         self._cluster_addresses: tuple[str, ...] = ()
@@ -79,6 +80,7 @@ class ApiListeners:
         own_socket = console[1] if console is not None else None
         _log_problems(await self._server.start(api, context.file_paths.service_socket, tcp, tls, own_socket))
         self._own_addresses, self._console_proxy = addresses, console[0] if console is not None else None
+        self.listening.set()
         await self._open_console(addresses, "node")
         self._listen_at_new_addresses()
         await self._listen_for_cluster()

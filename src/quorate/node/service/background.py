@@ -95,7 +95,7 @@ class BackgroundTasks:
         self.compaction = CompactionTask(context)
         self.local_copy = LocalCopyTask(context, self._pack_copy)
         self.read_position = ReadPositionTask(context)
-        self.upgrade = UpgradeTask(context, api)
+        self.upgrade = UpgradeTask(context, api, listeners.listening)
         self.member_age = MemberAge(context, self._is_ahead, self._is_listed)
         self.shared_keys = KeyReplacementTask(
             context,

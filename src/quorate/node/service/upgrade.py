@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.core.membership.upgrade_order import next_upgrade, open_upgrade
-from quorate.core.membership.versions import incompatibility
+from quorate.core.membership.versions import incompatibility, software_of
 from quorate.files.path_rights import change_problem
 from quorate.model.base import Damaged, decode, replace
 from quorate.model.problems import Refused
@@ -58,8 +58,10 @@ def installed_python(running: Path) -> str:
 class UpgradeTask:
     """Carries out the requests to upgrade this node."""
 
-    def __init__(self, context: NodeContext, api: Context) -> None:
+    def __init__(self, context: NodeContext, api: Context, api_listens: asyncio.Event) -> None:
         """Prepare the task. `api` gives commands access to this node."""
+        self._api_listens = api_listens
+        self._replaced_for = ""
         self._context = context
         self._api = api
         self._tried_version = ""
@@ -67,6 +69,12 @@ class UpgradeTask:
 
     def replaced(self, request: str) -> None:
         """Note that the sentinel has replaced its program for this request."""
+        self._replaced_for = request
+        if software_of(self._context.view, self._context.node).upgrade == request:  # only the service has started again
+            self._report_replacement()
+
+    def _report_replacement(self) -> None:
+        request, self._replaced_for = self._replaced_for, ""
         if request and request != self._context.membership.software.upgrade:
             self._report(request, "")
             software = self._context.membership.software
@@ -80,8 +88,10 @@ class UpgradeTask:
     async def run(self) -> None:
         """Carry out each request when it is this node's turn. Never returns."""
         context = self._context
+        await self._api_listens.wait()  # an upgrade is complete only when the new release answers commands
         while True:
             await context.stepped()
+            self._report_replacement()
             if context.replica_updated_at and next_upgrade(context.view) == context.node:
                 request = open_upgrade(context.view, context.node)
                 if request != context.membership.software.upgrade:  # otherwise, the result is not recorded yet

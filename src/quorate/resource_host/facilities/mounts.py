@@ -91,6 +91,12 @@ class HostedMounts(Mounts):
             raise DiskTaken(refusal_words(answer))
         if answer.status != DONE.status:
             raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_words(answer)}")
+        # The unmount of a file system that an earlier lease has left writes its old superblock. So it must come before
+        # this node takes the reservation of the last owner, with which the disk still refuses this write.
+        for device in devices:
+            path, holding, mounts = _look_at(device)
+            if mounts and all(map(file_systems.was_shut_down, mounts)):
+                await self._remove_mounts(path, holding)
 
     @override
     def fault(self, device: str, point: str) -> str:
@@ -116,12 +122,7 @@ class HostedMounts(Mounts):
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
-        path = file_systems.real_path(device)
-        try:
-            holding = _holding(path)
-            mounts = file_systems.mounts_of(path)
-        except OSError as problem:
-            raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
+        path, holding, mounts = _look_at(device)
         own = Path(await in_thread(os.path.realpath, point))  # only to compare: a user can change it
         places = {mount.point for mount in mounts if not file_systems.was_shut_down(mount)}
         if places and (own not in places or Path("/") in places):
@@ -129,11 +130,9 @@ class HostedMounts(Mounts):
                 f"{device} is already mounted on {min(places)}, and not by this resource. If it is the right one, "
                 "unmount it, and remove it from /etc/fstab"
             )
-        self._require_lease()  # an unmount writes too
         if mounts:
-            await self._hold(path, holding)
-            await self.release(device, 0)
-            self._require_lease()
+            await self._remove_mounts(path, holding)
+        self._require_lease()
         try:
             folder, place, is_guarded = await in_thread(_open_mount_point, point)
         except OSError as problem:
@@ -218,6 +217,11 @@ class HostedMounts(Mounts):
         await self._holdings.register(self._resource_id, holding)
         self._held[path] = holding
 
+    async def _remove_mounts(self, path: str, holding: FileSystemHolding | NetworkFileSystemHolding) -> None:
+        self._require_lease()  # an unmount writes too
+        await self._hold(path, holding)
+        await self.release(path, 0)
+
     def _mounts(self, path: str) -> list[Mount]:
         """Return the mounts of a file system of this resource, also if its device has disappeared."""
         holding = self._held[path]
@@ -287,6 +291,15 @@ class HostedMounts(Mounts):
         holding = self._held.pop(path, None)
         if holding is not None:
             await self._holdings.release(self._resource_id, holding)
+
+
+def _look_at(device: str) -> tuple[str, FileSystemHolding | NetworkFileSystemHolding, list[Mount]]:
+    """Return the kernel's path of a device, what the sentinel must know of it, and its mounts. Raises DeviceMissing."""
+    path = file_systems.real_path(device)
+    try:
+        return path, _holding(path), file_systems.mounts_of(path)
+    except OSError as problem:
+        raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
 
 
 async def find_source(name: str) -> str:

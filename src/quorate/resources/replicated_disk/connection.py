@@ -12,8 +12,10 @@ import socket
 import struct
 from typing import Final
 
-_GENERIC, _CONTROL, _GET_FAMILY, _FAMILY_NAME = 16, 16, 3, 2
-_REQUEST, _ERROR, _NESTED = 1, 2, 0x8000
+from quorate.runtime import netlink
+from quorate.runtime.netlink import attribute, nested, text
+
+_GENERIC, _CONTROL, _GET_FAMILY, _FAMILY_ID, _FAMILY_NAME = 16, 16, 3, 1, 2
 _CONNECT, _CHANGE_CONNECTION = 10, 29
 _CONTEXT, _RESOURCE, _OWN_ADDRESS, _PEER_ADDRESS = 2, 2, 3, 4
 _SETTINGS, _SECRET, _HASH, _DISCARD_MY_DATA = 5, 1, 2, 25
@@ -33,21 +35,21 @@ Ends = tuple[str, str, int]
 
 def connect(resource: str, ends: Ends, secret: str, *, gives_up_changes: bool) -> None:
     """Let a resource begin to connect. Raises OSError."""
-    numbers = (_attribute(kind, struct.pack("=I", value)) for kind, value in _NUMBERS.items())
-    settings = (_text(_SECRET, secret), _text(_HASH, "sha256"), _attribute(_DISCARD_MY_DATA, bytes([gives_up_changes])))
-    _order(_CONNECT, _text(_RESOURCE, resource) + _addresses(ends), b"".join((*settings, *numbers)))
+    numbers = (attribute(kind, struct.pack("=I", value)) for kind, value in _NUMBERS.items())
+    settings = (text(_SECRET, secret), text(_HASH, "sha256"), attribute(_DISCARD_MY_DATA, bytes([gives_up_changes])))
+    _order(_CONNECT, text(_RESOURCE, resource) + _addresses(ends), b"".join((*settings, *numbers)))
 
 
 def change_secret(ends: Ends, secret: str) -> None:
     """Give a connection another secret for its next attempt to connect. Raises OSError."""
-    _order(_CHANGE_CONNECTION, _addresses(ends), _text(_SECRET, secret))
+    _order(_CHANGE_CONNECTION, _addresses(ends), text(_SECRET, secret))
 
 
 def _order(command: int, context: bytes, settings: bytes) -> None:
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _GENERIC) as kernel:
-        found = _ask(kernel, _CONTROL, _GET_FAMILY, _text(_FAMILY_NAME, "drbd"))
-        (family,) = struct.unpack_from("=H", found, found.index(struct.pack("=HH", 6, 1)) + 4)
-        parts = _attribute(_CONTEXT | _NESTED, context) + _attribute(_SETTINGS | _NESTED, settings)
+        found = _ask(kernel, _CONTROL, _GET_FAMILY, text(_FAMILY_NAME, "drbd"))
+        (family,) = struct.unpack("=H", netlink.attributes(found)[_FAMILY_ID])
+        parts = nested(_CONTEXT, context) + nested(_SETTINGS, settings)
         (code,) = struct.unpack_from("=i", _ask(kernel, family, command, struct.pack("=iI", -1, 0) + parts), 4)
     if code not in _SUCCESSES:
         raise OSError(errno.EINVAL, f"DRBD answers with code {code}; see dmesg")
@@ -55,27 +57,18 @@ def _order(command: int, context: bytes, settings: bytes) -> None:
 
 def _ask(kernel: socket.socket, family: int, command: int, body: bytes) -> bytes:
     """Send one request. Return the answer without its two headers."""
-    kernel.send(struct.pack("=IHHIIBBH", 20 + len(body), family, _REQUEST, 1, 0, command, 1, 0) + body)
-    answer = kernel.recv(1 << 16, socket.MSG_DONTWAIT)  # the kernel answers within `send`
-    kind, number = struct.unpack_from("=4xH10xi", answer)
-    if kind == _ERROR:
-        raise OSError(-number, os.strerror(-number))
-    return answer[20:]
+    kernel.send(netlink.build(family, netlink.REQUEST, 1, struct.pack("=BBH", command, 1, 0) + body))
+    (answer,) = netlink.parse(kernel.recv(1 << 16, socket.MSG_DONTWAIT))  # the kernel answers within `send`
+    if answer.kind == netlink.ERROR:
+        raise OSError(answer.error_number, os.strerror(answer.error_number))
+    return answer.body[4:]
 
 
 def _addresses(ends: Ends) -> bytes:
-    def socket_address(text: str) -> bytes:
-        address, port = ipaddress.ip_address(text), struct.pack("!H", ends[2])
+    def socket_address(written: str) -> bytes:
+        address, port = ipaddress.ip_address(written), struct.pack("!H", ends[2])
         if address.version == 4:
             return struct.pack("=H2s4s8x", socket.AF_INET, port, address.packed)
         return struct.pack("=H2s4x16s4x", socket.AF_INET6, port, address.packed)
 
-    return _attribute(_OWN_ADDRESS, socket_address(ends[0])) + _attribute(_PEER_ADDRESS, socket_address(ends[1]))
-
-
-def _text(kind: int, text: str) -> bytes:
-    return _attribute(kind, text.encode() + b"\0")
-
-
-def _attribute(kind: int, value: bytes) -> bytes:
-    return struct.pack("=HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)
+    return attribute(_OWN_ADDRESS, socket_address(ends[0])) + attribute(_PEER_ADDRESS, socket_address(ends[1]))
