@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -12,9 +13,11 @@ import pytest
 from quorate.adapters.quorum_storage.directory import Directory
 from quorate.model.base import encode, replace
 from quorate.node.config.paths import FilePaths
+from quorate.node.quorum import storage_process
 from quorate.node.quorum.quorum_resource import QuorumStorageConnection
 from quorate.node.quorum.storage_process import QuorumStorageProcess, StorageNote
 from quorate.ports.quorum_storage import Progress
+from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 
@@ -98,3 +101,20 @@ async def test_new_authorities_restart_the_member_while_the_node_keeps_the_stora
     assert before is not None
     assert after is not None
     assert after.start == before.start
+
+
+async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_storage(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """On NFS, a killed member can hang. The cluster then looked for it here, although another node ran the next one."""
+    monkeypatch.setattr(storage_process, "MEMBER_LIMIT_S", 3600.0)
+    folder, file_paths = await used_storage(tmp_path)
+    (folder / "member/a1").mkdir()
+    os.mkfifo(pipe := tmp_path / "pipe")
+    first = replace(order(folder, known=True), member="a1", argv=("sh", "-c", f"trap '' TERM; read line <{pipe}"))
+    async with running(file_paths, first) as node:
+        with await in_thread(pipe.open, "w"):
+            await node.until(lambda status: status.runs)
+            node.connection.order(replace(first, mode="release"))
+            await node.until(lambda status: not status.controls_storage)
+            assert (await Directory(folder, limit_s=20.0).evidence()).locked, "the member can still write"

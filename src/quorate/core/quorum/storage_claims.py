@@ -179,13 +179,18 @@ class StorageControl:
         """Return the latest time at which `step` must be called again."""
         if not self.holding:
             return self._look_at
-        return min(self._renew_at(), self._renewed_at + self.timings.lease_s, now + self.timings.heartbeat_s)
+        return min(self._renew_at(), self.expires_at, now + self.timings.heartbeat_s)
+
+    @property
+    def expires_at(self) -> float:
+        """The time at which this node's control ends, unless it is renewed before."""
+        return self._renewed_at + self.timings.lease_s
 
     def _renew_at(self) -> float:
         return self._renewed_at + self.timings.heartbeat_s
 
     def _keep(self, now: float, lease_until: float) -> ControlAction | None:
-        if now >= self._renewed_at + self.timings.lease_s:
+        if now >= self.expires_at:
             reason = "this node could not renew its control of the quorum storage"
             return EndMember(at_once=True, reason=reason) if self.runs else ReleaseControl(reason)
         reason = self._reason_to_leave(now, lease_until)

@@ -208,7 +208,7 @@ class QuorumStorageProcess:
             return
         if self._member.running and self._server.storage_status.authorities != order.authorities:
             _log("the database member of the quorum resource is restarted, so that it accepts the new keys")
-            await self._member.end(limit_s=0.0)  # etcd can hang when it is asked to end, and a kill loses no data
+            await self._end_member(storage_control, 0.0)  # etcd can hang when it is asked to end; a kill loses no data
         self._check_member_process(storage_control)
         if self._data_in_doubt(storage_control, order):
             await self._check_data(storage_control, order)
@@ -225,9 +225,7 @@ class QuorumStorageProcess:
                 await self._start(storage_control, order)
             case EndMember(at_once=at_once, reason=reason):
                 _log(f"the database member of the quorum resource is ended: {reason}")
-                if at_once:  # if writes hang, the member ends only when they return, but its vote is missing now
-                    self._update_status(runs=False)
-                await self._member.end(limit_s=0.0 if at_once else MEMBER_LIMIT_S)
+                await self._end_member(storage_control, 0.0 if at_once else MEMBER_LIMIT_S)
             case ReleaseControl(reason=reason):
                 await self._release_storage(storage_control, order, reason)
             case None:
@@ -356,6 +354,9 @@ class QuorumStorageProcess:
         self._control, self._has_data = None, None
         storage_control.control_released(boot_time_s())
         self._forget_missing_data()
+        self._report_no_control()
+
+    def _report_no_control(self) -> None:
         self._update_status(controls_storage=False, runs=False, holder=0)
 
     # ---------------------------------------------------------------- the member
@@ -380,6 +381,19 @@ class QuorumStorageProcess:
         storage_control.started()
         self._has_data = None  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)
+
+    async def _end_member(self, storage_control: StorageControl, limit_s: float) -> None:
+        """End the member. If its writes hang, as on NFS, even a killed member ends only when they return.
+
+        Meanwhile another node can take the storage, and the cluster must look for the member there.
+        """
+        expiry = asyncio.get_running_loop().call_later(
+            storage_control.expires_at - boot_time_s(), self._report_no_control
+        )
+        try:
+            await self._member.end(limit_s=limit_s)
+        finally:
+            expiry.cancel()
 
     def _check_member_process(self, storage_control: StorageControl) -> None:
         order = self._order
