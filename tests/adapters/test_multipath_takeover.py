@@ -145,3 +145,15 @@ def test_disk_without_a_working_path_is_an_error_and_no_lost_reservation() -> No
     with pytest.raises(OSError, match="pulled"):
         SharedDisk(disk).keep(FORMER)
     assert disk.writes() == {True}, "the paths stay enabled, so that waiting writes go on when a cable is back"
+
+
+def test_last_path_with_a_key_stays_enabled_if_it_fails() -> None:
+    """Otherwise the unmount of a quorum disk would wait for ever, although the cable is back."""
+    target = MemoryTarget()
+    disk = OpenDisk(target.path(""), target.path(""))
+    plug(disk, (True, False))
+    SharedDisk(disk).take(FORMER, 0)
+    plug(disk, (False, True))
+    with pytest.raises(Conflict):
+        SharedDisk(disk).renew(FORMER, FORMER + 1)
+    assert disk.writes() == {True}

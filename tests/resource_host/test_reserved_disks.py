@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, Target, running_target, write
+from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.scsi.commands import Status
 from quorate.adapters.scsi.shared_disk import SharedDisk
@@ -123,3 +124,24 @@ async def test_node_that_was_suspended_while_it_starts_does_not_lock_the_new_own
     with pytest.raises(HoldRefused):
         await Node(target, lease_is_valid=let_new_owner_take_the_disk).reserve()
     assert new.can_write()
+
+
+async def test_disk_that_fails_in_the_middle_of_a_takeover_is_not_used_and_the_key_goes_again() -> None:
+    """CannotReserve would let the resource start, and a multipath disk accepts the writes of every path with a key."""
+    target = MemoryTarget()
+    former, new = (OpenDisk(target.path(""), target.path("")) for _ in range(2))
+    await HostedReservations("data", lambda: True, lambda _: None, lambda _: former).reserve(DISK)
+
+    def pull_cables_after_the_registration() -> None:
+        for path in new.paths:
+            path.is_plugged = len(target.keys) < 4
+
+    for path in new.paths:
+        path.before = pull_cables_after_the_registration
+    reservations = HostedReservations("data", lambda: True, lambda _: None, lambda _: new)
+    with pytest.raises(HoldRefused, match="has failed while"):
+        await reservations.reserve(DISK)
+    for path in new.paths:
+        path.before, path.is_plugged = lambda: None, True
+    await reservations.release(DISK)
+    assert (former.writes(), new.writes()) == ({True}, {False})

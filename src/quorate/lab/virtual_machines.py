@@ -7,6 +7,7 @@ network that is never cut.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shlex
 import subprocess
@@ -25,6 +26,7 @@ from quorate.runtime.overriding import override
 
 COMMAND_LIMIT_S: Final = 60.0
 """Seconds of the machine for each command that this module runs there."""
+CONSOLE_LINES: Final = 3
 _SSH_OPTIONS: Final = (
     "BatchMode=yes",
     "StrictHostKeyChecking=no",
@@ -78,14 +80,12 @@ class VirtualMachines(Namespaces):
             answer = error_text(done)
             time.sleep(1.0)  # the machine cannot report that ssh listens
         problem = f"it has not booted within {limit_s:.0f} s (the last answer: {answer})"
-        raise LabError("virtual_machine_not_started", machine=machine.name, problem=problem, log=self._log(machine))
+        raise self._not_started(machine, problem)
 
     @override
     def power_off(self, machine: Machine) -> None:
         """Kill QEMU. The machine loses what its kernel has not written to a disk."""
-        if not machine.number:
-            super().power_off(machine)
-            return
+        self._require_node(machine)
         self._first(machine).kill()
         self._end_connection(machine)
 
@@ -99,9 +99,7 @@ class VirtualMachines(Namespaces):
     @override
     def freeze(self, machine: Machine) -> None:
         """Pause the machine as a hypervisor does: its clocks stop, too. Packets for it are lost."""
-        if not machine.number:
-            super().freeze(machine)
-            return
+        self._require_node(machine)
         self._first(machine)
         qemu.ask(self._folder / machine.name, "stop")
         self._switch.unplug(machine)
@@ -109,13 +107,11 @@ class VirtualMachines(Namespaces):
     @override
     def unfreeze(self, machine: Machine) -> None:
         """Let the machine continue, and also the processes of its node that a signal has stopped."""
-        if not machine.number:
-            super().unfreeze(machine)
-        elif self.is_frozen(machine):
+        self._require_node(machine)
+        if self.is_frozen(machine):
             self._switch.plug(machine)
             qemu.ask(self._folder / machine.name, "cont")
-        else:
-            self._on_machine(machine, "kill", "-CONT", "-1")
+        self._on_machine(machine, "kill", "-CONT", "-1")
 
     @override
     def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
@@ -136,10 +132,11 @@ class VirtualMachines(Namespaces):
 
     @override
     def node_processes(self, machine: Machine) -> dict[str, list[int]]:
-        """Return the processes of a node by their role, as the machine numbers them. A paused machine shows none."""
+        """Return the processes of a node by their role, as the machine numbers them, if the machine answers."""
         found: dict[str, list[int]] = {}
-        if machine.number and self.is_on(machine) and not self.is_frozen(machine):
-            for pid, *arguments in map(str.split, self._on_machine(machine, "ps", "-eww", "-o", "pid=,args=")):
+        with contextlib.suppress(LabError):  # it is off, paused, or boots
+            lines = self._on_machine(machine, "ps", "-eww", "-o", "pid=,args=") if machine.number else []
+            for pid, *arguments in map(str.split, lines):
                 if role := role_of(arguments):
                     found.setdefault(role, []).append(int(pid))
         return found
@@ -174,6 +171,10 @@ class VirtualMachines(Namespaces):
         pack = shlex.join(self.command(machine, ("tar", "-C", "/root/.config", "-cf", "-", "quorate")))
         self._on_computer(machine, ("sh", "-c", f'{pack} | tar -C "$0" -xf -', str(home)))
 
+    def _require_node(self, machine: Machine) -> None:
+        if not machine.number:
+            raise LabError("lab_needs_client")
+
     def _make_disks(self, machine: Machine) -> None:
         own, below = self._folder / machine.name, self._folder / IMAGE_FOLDER / "system.qcow2"
         own.mkdir()
@@ -194,19 +195,26 @@ class VirtualMachines(Namespaces):
         subprocess.run(self._ssh(machine, "-O", "exit"), capture_output=True, check=False, stdin=subprocess.DEVNULL)
 
     def _on_machine(self, machine: Machine, *words: str) -> list[str]:
-        done = backends.run(self, machine, words, limit_s=COMMAND_LIMIT_S * self._hardware.slow, capture=True)
-        if done.returncode:
-            command, log = " ".join(words), self._log(machine)
-            raise LabError(
-                "lab_command_failed", command=command, machine=machine.name, problem=error_text(done), log=log
-            )
-        return done.stdout.splitlines()
+        try:
+            done = backends.run(self, machine, words, limit_s=COMMAND_LIMIT_S * self._hardware.slow, capture=True)
+            if not done.returncode:
+                return done.stdout.splitlines()
+            problem = error_text(done)
+        except subprocess.TimeoutExpired:
+            problem = "the machine does not answer"
+        command, log = " ".join(words), self._log(machine)
+        raise LabError("lab_command_failed", command=command, machine=machine.name, problem=problem, log=log)
 
     def _on_computer(self, machine: Machine, words: Sequence[str]) -> None:
         done = subprocess.run(words, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
         if done.returncode:
-            problem = error_text(done)
-            raise LabError("virtual_machine_not_started", machine=machine.name, problem=problem, log=self._log(machine))
+            raise self._not_started(machine, error_text(done))
+
+    def _not_started(self, machine: Machine, problem: str) -> LabError:
+        """Return the error with the end of the console in it, because a new lab is deleted after this error."""
+        lines = self._log(machine).read_text(errors="replace").splitlines() if self._log(machine).exists() else []
+        console = " / ".join(lines[-CONSOLE_LINES:]) or "nothing"
+        return LabError("virtual_machine_not_started", machine=machine.name, problem=problem, console=console)
 
     def _log(self, machine: Machine) -> Path:
         return self._folder / machine.name / qemu.CONSOLE_LOG

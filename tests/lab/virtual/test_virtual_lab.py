@@ -7,6 +7,8 @@ from collections.abc import Iterator
 import pytest
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
 
+from quorate.lab.plan import LabError
+
 pytestmark = ON_VIRTUAL_MACHINES
 DISK = "/dev/disk/by-id/virtio-data1"
 READ = f"dd if={DISK} iflag=direct count=1 status=none"
@@ -36,6 +38,8 @@ def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) 
 
 def test_paused_machine_does_not_answer_and_continues_later(machines: Machines) -> None:
     boot = machines.run(2, "cat /proc/sys/kernel/random/boot_id")
+    with pytest.raises(LabError, match="cannot be switched off or frozen"):
+        machines.lab.freeze("client")
     machines.lab.freeze(2)
     assert [machine.state for machine in machines.lab.status()[0]] == ["on", "frozen"]
     assert not _reaches(machines, "10.77.1.2")

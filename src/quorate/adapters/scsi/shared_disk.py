@@ -84,7 +84,8 @@ class SharedDisk:
             self._on_any(lambda path: path.change_key(key, new_key))
             return
         without_key = self._on_each(lambda path: path.change_key(key, new_key))
-        if new_key != key and self.reservation().key == key:  # the path that holds the reservation has failed
+        # If the path that holds the reservation has failed, another path with the key takes it.
+        if new_key != key and without_key != self._working() and self.reservation().key == key:
             _try_each(self._silent, lambda path: path.disable())
             self._on_registered(lambda path: path.move_here(new_key, key))
         self._require_reservation(new_key)

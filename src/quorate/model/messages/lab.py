@@ -121,6 +121,11 @@ PROBLEMS: Final[Messages] = {
         cause="Without namespaces, all nodes share the networks and folders of this computer.",
         remedy="create the lab as root: quorate lab up",
     ),
+    "lab_needs_client": Message(
+        "the client of a lab with virtual machines cannot be switched off or frozen",
+        cause="All commands of the lab reach the virtual machines through the client.",
+        remedy="disconnect the client instead: quorate lab cut client others",
+    ),
     "lab_without_shared_folder": Message(
         "a lab with virtual machines has no shared folder",
         cause="Each virtual machine has its own kernel, so the locks of a shared folder would not reach the others.",
@@ -134,7 +139,7 @@ PROBLEMS: Final[Messages] = {
     "virtual_machine_not_started": Message(
         "{machine} cannot be started: {problem}",
         cause="QEMU has failed, or the machine has not finished its boot.",
-        remedy="if the computer is busy, create the lab with a larger --slow. The console of the machine is in {log}",
+        remedy="if the computer is busy, create the lab with a larger --slow. Its console has last shown: {console}",
     ),
     "machine_already_on": Message(
         "{machine} is already switched on",

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.adapters import file_systems
-from quorate.adapters.scsi.commands import Conflict, ScsiProblem
+from quorate.adapters.scsi.commands import Conflict, ScsiProblem, Unsupported
 from quorate.adapters.scsi.disks import Disk, NotReservable, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.runtime.overriding import override
@@ -58,6 +58,8 @@ class HostedReservations(Reservations):
         self._keys[path] = key  # even if this call is interrupted, the disk may soon be reserved
         try:
             await in_thread(self._take, path, key)
+        except HoldRefused:
+            raise  # the key may be registered, so `release` must know it
         except Exception as problem:
             del self._keys[path]
             if isinstance(problem, NotReservable):
@@ -98,13 +100,18 @@ class HostedReservations(Reservations):
             former = reservations.reservation().key
             if former and former >> 32 != self._resource:
                 raise ReservedByOthers(f"{path} is reserved by another system, with the key {former:#x}")
-            disk.wait_for_writes()  # with the key, the writes of an earlier start would be accepted
-            if not self._lease_is_valid():
-                raise HoldRefused("this node's lease has expired")
             try:
+                disk.wait_for_writes()  # with the key, the writes of an earlier start would be accepted
+                if not self._lease_is_valid():
+                    raise HoldRefused("this node's lease has expired")
                 reservations.take(key, former)
             except Conflict as problem:
                 raise HoldRefused(f"another node has reserved {path} at the same time") from problem
+            except (OSError, ScsiProblem) as problem:
+                if isinstance(problem, Unsupported) and not former:
+                    raise
+                # The disk has reservations, so it is not used without one: both nodes could have a key now.
+                raise HoldRefused(f"{path} has failed while this node reserved it: {problem}") from problem
 
     def _give_up(self, path: str, key: int) -> None:
         with contextlib.closing(self._open_disk(path)) as disk:
