@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 
 from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.kernel import packet_filter_rules as rules
+from quorate.runtime import netlink
 from quorate.runtime.clock import boot_time_s
-from quorate.wire import holdings, host_channel, netlink
+from quorate.wire import holdings, host_channel
 from quorate.wire.lease_page import NO_LEASE, BadLeasePage, LeaseReader, LeaseWriter, incarnation_hash
 
 COMMANDS: list[host_channel.Command] = [

@@ -55,13 +55,13 @@ from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.node.etcd.release_check import parse_version
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.quorum_storage import Claim, Progress
+from quorate.runtime import netlink
 from quorate.wire import (
     backup_archive,
     file_tree,
     heartbeat,
     holdings,
     host_channel,
-    netlink,
     probe_permit,
     quorum_channel,
     seen_logs,  # fmt: skip
