@@ -146,9 +146,8 @@ class Hardware:
     disks_mib: Sequence[int] = ()
     """The sizes of the data disks of each node."""
     slow: int = 0
-    """How many real seconds one second of a machine takes. 0 lets the lab choose, and use KVM if that works."""
-    counter_khz: int = 0
-    """The frequency of the processor's counter if the processor is emulated. 0 with KVM."""
+    """How many real seconds one second of a busy machine takes. 0 lets the lab choose, and use KVM if that works."""
+    is_emulated: bool = False
     made_s: float = 0.0
     """The date at which the clocks of the machines began to run slowly, in seconds since 1970."""
 

@@ -1,18 +1,17 @@
 """Make the image of a lab's virtual machines, say how QEMU runs them, and give commands to a running QEMU.
 
 QEMU uses KVM if a kernel really boots with it. Otherwise it emulates the processor, which is about twenty times slower.
-Then all clocks of the machines run slowly, too, so that leases and time limits keep their meaning (decision 0260).
+Then the clocks of the machines run slowly while there is work, so that time limits keep their meaning (decision 0260).
 """
 
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import json
 import os
 import socket
 import subprocess
-import time
+import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -34,8 +33,12 @@ _KVM: Final = ("-accel", "kvm", "-cpu", "host")
 _KERNEL_OPTIONS: Final = (
     "console=ttyS0 net.ifnames=0 systemd.show_status=0 systemd.getty_auto=0 systemd.condition-needs-update=0"
 )
-_FOR_EMULATION: Final = "mitigations=off tsc=reliable no_timer_check init_on_alloc=0 cryptomgr.notests norandmaps"
-"""With `norandmaps`, QEMU can use its translation of a library again in the next process."""
+_FOR_EMULATION: Final = "mitigations=off notsc no_timer_check init_on_alloc=0 cryptomgr.notests norandmaps"
+"""With `norandmaps`, QEMU can use its translation of a library again in the next process.
+
+Nothing can slow the counter of the processor, so with `notsc` the kernel reads an emulated clock.
+"""
+_SKIPPED: Final = "skipped-time"
 
 
 def prepare(folder: Path, wanted: Hardware) -> Hardware:
@@ -49,7 +52,8 @@ def prepare(folder: Path, wanted: Hardware) -> Hardware:
     made = replace(wanted, made_s=datetime.now(UTC).timestamp())
     if not wanted.slow and _kvm_works(image):
         return replace(made, slow=1)
-    return replace(made, slow=wanted.slow or USUAL_SLOW, counter_khz=_counter_khz(image))
+    (folder / _SKIPPED).write_bytes(bytes(8))
+    return replace(made, slow=wanted.slow or USUAL_SLOW, is_emulated=True)
 
 
 def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequence[str], now_s: float) -> list[str]:
@@ -58,12 +62,11 @@ def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequenc
     cards = ",".join(f"{network.interface}:{network.address(machine.host)}/24" for network in machine.networks)
     kernel = [_KERNEL_OPTIONS, f"machine={machine.name}", f"cards={cards}", *options]
     words = [*PROGRAM, *_KVM]
-    if hardware.counter_khz:
-        # Nothing can slow the counter of the processor, so the kernel is told that it counts faster.
-        kernel += [_FOR_EMULATION, f"tsc_early_khz={hardware.counter_khz * hardware.slow}"]
-        words = ["env", *map("=".join, slow_clock(folder, hardware).items()), *PROGRAM]
+    if hardware.is_emulated:
+        kernel.append(_FOR_EMULATION)
+        words = ["env", *map("=".join, slow_clock(folder, hardware).items()), _shared_time(folder), *PROGRAM]
     # The dates of the running machines have fallen behind. A machine that boots gets the same date.
-    date = datetime.fromtimestamp(hardware.made_s + (now_s - hardware.made_s) / hardware.slow, UTC)
+    date = datetime.fromtimestamp(hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(folder), UTC)
     words += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
     words += ["-daemonize", "-pidfile", f"{own}/pid", "-qmp", f"unix:{own}/monitor,server=on,wait=off"]
     words += ["-chardev", f"file,id=console,path={own}/{CONSOLE_LOG},append=on", "-serial", "chardev:console"]
@@ -91,6 +94,17 @@ def command(folder: Path, machine: Machine, hardware: Hardware, options: Sequenc
 def slow_clock(folder: Path, hardware: Hardware) -> dict[str, str]:
     """Return the environment variables with which a program keeps the time of the lab's machines."""
     return {"LD_PRELOAD": str(folder / IMAGE_FOLDER / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
+
+
+def skip_command(folder: Path) -> tuple[str, ...]:
+    """Return the command that moves the clocks of a lab's machines forward whenever this computer is idle."""
+    return ("env", _shared_time(folder), str(folder / IMAGE_FOLDER / "skip-idle-time"))
+
+
+def skipped_s(folder: Path) -> float:
+    """Return by how many seconds the clocks of a lab's machines were moved forward so far."""
+    file = folder / _SKIPPED
+    return int.from_bytes(file.read_bytes(), sys.byteorder) / 1e9 if file.exists() else 0.0
 
 
 def disk_file(own: Path, disk: str) -> Path:
@@ -126,6 +140,10 @@ def ask(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
     return dict(answer["return"])
 
 
+def _shared_time(folder: Path) -> str:
+    return f"QUORATE_LAB_SKIPPED={folder / _SKIPPED}"
+
+
 def _failure_mark(own: Path, disk: str) -> Path:
     return own / f"{disk}.failing"
 
@@ -150,19 +168,3 @@ def _kvm_works(image: Path) -> bool:
                 ).stdout
         kept.write_text("yes" if b"the kernel has reached init" in output else "no")
     return kept.read_text() == "yes"
-
-
-def _counter_khz(image: Path) -> int:
-    """Measure how fast the processor's counter runs. /proc/cpuinfo shows another frequency on many computers."""
-    counter = ctypes.CDLL(str(image / "slow-clock.so")).processor_counter
-    counter.restype = ctypes.c_uint64
-
-    def reading() -> tuple[int, int]:
-        # Of several readings, take the one that was interrupted least.
-        tries = [(time.monotonic_ns(), int(counter()), time.monotonic_ns()) for _ in range(10)]
-        return min(tries, key=lambda one: one[2] - one[0])[:2]
-
-    first_ns, first = reading()
-    time.sleep(0.2)
-    last_ns, last = reading()
-    return round((last - first) * 1e6 / (last_ns - first_ns))

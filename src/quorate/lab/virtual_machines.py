@@ -52,6 +52,8 @@ class VirtualMachines(Namespaces):
         """Start a machine, and connect its networks. `wait_for_boot` waits until a node can run commands."""
         if not machine.number:
             super().power_on(machine)
+            if machine == self._client and self._hardware.is_emulated:  # the client runs as long as the lab
+                backends.start(self, machine, qemu.skip_command(self._folder), self._folder / "clock.log")
             return
         own = self._folder / machine.name
         if not own.exists():

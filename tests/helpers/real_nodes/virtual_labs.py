@@ -1,6 +1,6 @@
 """Labs of virtual machines with Debian's kernel. Only the soak uses them: they need minutes without KVM.
 
-All limits here are seconds of the machines. Each takes `Machines.slow` real seconds.
+All limits here are seconds of the machines. Each takes up to `Machines.slow` real seconds.
 """
 
 from __future__ import annotations
@@ -8,10 +8,12 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import shutil
 import subprocess
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -21,12 +23,14 @@ from real_nodes.made_labs import lab_folder
 
 from quorate.lab import backends, qemu
 from quorate.lab.cluster import Lab
-from quorate.lab.plan import CLIENT, CONTROL_NETWORK, SWITCH, Hardware
+from quorate.lab.plan import CLIENT, CONTROL_NETWORK, SWITCH, Hardware, LabError
 from quorate.runtime.clock import boot_time_s
 
 ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1800)]
 """The `pytestmark` of a test file."""
 LIMIT_S = 90.0
+LOGS = Path(__file__).parents[3] / "build/virtual-logs"
+"""A run takes too long to repeat it only for its logs."""
 WATCHDOG = 'watchdog = "/dev/watchdog0"'
 """A line for node.toml."""
 
@@ -44,14 +48,16 @@ class Machines:
 
     def now_s(self) -> float:
         """Return the time on a clock that runs as fast as those of the machines."""
-        return boot_time_s() / self.slow
+        return boot_time_s() / self.slow + qemu.skipped_s(self.lab.folder)
 
-    def until(self, what: str, holds: Callable[[], object], limit_s: float = LIMIT_S, every_s: float = 0.5) -> None:
+    def until(self, what: str, holds: Callable[[], object], limit_s: float = LIMIT_S, every_s: float = 1.0) -> None:
         """Wait until the condition is true. Fail after the limit."""
         deadline_s = self.now_s() + limit_s
         while not holds():
             assert self.now_s() < deadline_s, f"after {limit_s:.0f} s of the machines still not: {what}"
-            threading.Event().wait(every_s * self.slow)  # the checks must not use the processor time of the nodes
+            next_s = self.now_s() + every_s  # the checks must not use the processor time of the nodes
+            while (left_s := next_s - self.now_s()) > 0:
+                threading.Event().wait(max(left_s, 0.02))
 
     def attempt(
         self, number: int | str, script: str, *, text: str = "", limit_s: float = LIMIT_S
@@ -176,6 +182,15 @@ class Machines:
         self.attempt(number, "systemctl reboot")  # ssh can end before the command has answered
         self.until_booted_again(number, before)
 
+    def keep_logs(self, folder: Path) -> None:
+        """Copy the console of each machine into a new folder, and also its journal if the machine answers."""
+        folder.mkdir(parents=True)
+        for machine in self.lab.plan.node_machines:
+            shutil.copy(self.lab.folder / machine.name / qemu.CONSOLE_LOG, folder / f"{machine.name}.console")
+            with contextlib.suppress(LabError, subprocess.TimeoutExpired):
+                journal = self.attempt(machine.number, "journalctl -o short-precise --no-hostname", limit_s=10)
+                (folder / f"{machine.name}.journal").write_text(journal.stdout)
+
     def disk_file(self, number: int, disk: str = "data1") -> Path:
         """Return the file on this computer that has the bytes of /dev/disk/by-id/virtio-`disk`."""
         return qemu.disk_file(self.lab.folder / self.lab.machine(number).name, disk)
@@ -199,4 +214,8 @@ def virtual_machines(count: int, *, disks_mib: Sequence[int] = ()) -> Iterator[M
     """Boot machines that have the package of this source tree, but no cluster. QUORATE_TEST_SLOW sets `slow`."""
     hardware = Hardware(disks_mib, int(os.environ.get("QUORATE_TEST_SLOW", "0")))
     with lab_folder():
-        yield Machines(Lab.make("virtual", count, "wide", namespaces=True, console=False, hardware=hardware))
+        machines = Machines(Lab.make("virtual", count, "wide", namespaces=True, console=False, hardware=hardware))
+        try:
+            yield machines
+        finally:
+            machines.keep_logs(LOGS / f"{datetime.now(UTC):%Y%m%dT%H%M%S}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import struct
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,7 +17,7 @@ from quorate.cli.commands.lab import lab
 from quorate.lab import qemu
 from quorate.lab.plan import CONTROL_NETWORK, Hardware, LabError, Plan, parse_networks
 
-EMULATED = Hardware(disks_mib=[16], slow=6, counter_khz=2_000_000)
+EMULATED = Hardware(disks_mib=[16], slow=6, is_emulated=True)
 PLAN = Plan("test", 2, "wide", "word", namespaces=True, systemd=True, hardware=EMULATED)
 
 
@@ -42,16 +43,17 @@ def test_no_fault_reaches_the_network_for_commands() -> None:
     assert set(PLAN.machine("1").networks) - set(parse_networks(())) == {CONTROL_NETWORK}
 
 
-def test_timers_counter_and_date_of_an_emulated_machine_are_slow_by_the_same_factor(tmp_path: Path) -> None:
+def test_emulated_machine_boots_with_the_slow_date_and_the_skipped_time(tmp_path: Path) -> None:
+    (tmp_path / "skipped-time").write_bytes(struct.pack("q", 7 * 10**9))
     command = _command(tmp_path, now_s=3600.0)
-    for part in ("QUORATE_LAB_SLOW=6 ", "tsc_early_khz=12000000 ", "base=1970-01-01T00:10:00,"):
+    for part in ("QUORATE_LAB_SLOW=6 ", " notsc ", "base=1970-01-01T00:10:07,"):
         assert part in command
     assert "-accel kvm" not in command
 
 
 def test_machine_with_kvm_keeps_its_clocks(tmp_path: Path) -> None:
     command = _command(tmp_path, Hardware(slow=1))
-    assert ("-accel kvm" in command, "LD_PRELOAD" in command, "tsc_early_khz" in command) == (True, False, False)
+    assert ("-accel kvm" in command, "LD_PRELOAD" in command, "notsc" in command) == (True, False, False)
 
 
 def test_disk_that_has_failed_still_fails_after_a_boot(own: Path) -> None:

@@ -90,7 +90,7 @@ def lab() -> None:
     "--slow",
     type=click.IntRange(1, 100),
     metavar="FACTOR",
-    help="Emulate the virtual machines, and let their clocks run so many times more slowly. "
+    help="Emulate the virtual machines, and let their clocks run up to so many times more slowly. "
     f"Default: use KVM if it works, and otherwise {USUAL_SLOW}. Implies --vm.",
 )
 @_name_option
@@ -131,7 +131,7 @@ def up(
         )
         say(f"{counted(nodes, 'machine')} started; all files of the lab are in {made.folder}")
         if made.plan.slow > 1:
-            say(f"the machines are emulated, and their clocks run {made.plan.slow} times more slowly")
+            say(f"the machines are emulated, and their clocks run up to {made.plan.slow} times more slowly")
         if not bare:
             _start_cluster(made)
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the lab is complete, so an interrupt must not remove it
