@@ -5,7 +5,7 @@
 Two nodes and a witness host run Debian's kernel, with no watchdog or fence device. A program writes numbered blocks,
 and syncs each one. The benchmark fails if an acknowledged block is lost, if the cluster does not recover by itself, or
 if the disks differ at the end. Times are those of the machines, and end with the first new block: they include the
-mount and the start of the program. Without KVM, a failure takes about three minutes.
+mount and the start of the program. Without KVM, a failure takes about a minute.
 """
 
 from __future__ import annotations

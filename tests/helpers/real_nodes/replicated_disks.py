@@ -24,7 +24,7 @@ for number in range(1_000_000):
     os.write(file, b"%511d\\n" % number)
     os.fsync(file)
     os.write(console, b"acknowledged %s %d;\\n" % (name.encode(), number))
-    time.sleep(0.05)
+    time.sleep(0.1)
 """
 """It reports to the serial port, which no fault of the network and no rule of the cluster holds back."""
 COUNTER = """
@@ -138,7 +138,7 @@ class WrittenDisk:
 @contextlib.contextmanager
 def written_disk() -> Iterator[WrittenDisk]:
     """Run two nodes with a witness host, and the group whose program writes."""
-    with virtual_machines(3, disks_mib=(32,)) as machines:
+    with virtual_machines(3, disks_mib=(16,)) as machines:
         machines.form(2)
         machines.add_witness(3)
         disk = WrittenDisk(machines)

@@ -38,14 +38,18 @@ udevadm settle
 CLIENTS = """
 mkdir -p /mnt/first /mnt/second
 mount -t nfs4 10.77.9.80:/srv/data/public /mnt/first
+echo '10.77.9.80 server-of-second' >>/etc/hosts
 ip netns add second
 ip link add link net-client name card netns second type macvlan
 ip -n second address add 10.77.9.4/24 dev card
 ip -n second link set card up
 nsenter --net=/run/netns/second unshare --uts sh -ec '
-  hostname second; mount -t nfs4 10.77.9.80:/srv/data/public /mnt/second'
+  hostname second; mount -t nfs4 server-of-second:/srv/data/public /mnt/second'
 """
-"""With its own address and host name, the second mount is another client for the server."""
+"""With its own address and host name, the second mount is another client for the server.
+
+It calls the server by another name, so that the log of the kernel shows which client a line is about.
+"""
 HOLDER = """
 import fcntl, itertools, os, time
 file = os.open("/mnt/first/lines", os.O_WRONLY | os.O_CREAT | os.O_SYNC)
@@ -145,6 +149,7 @@ def test_nfs_client_keeps_its_lock_and_data_through_a_move_and_a_power_loss(mach
     until_both_go_on()
 
     assert set(lines("rival")) == {"EAGAIN"}
+    assert "NFS: 10.77.9.80: lost" not in machines.run(3, "dmesg")
     machines.run(3, "touch /run/release")
     machines.until("the second client gets the lock", lambda: "locked" in lines("rival"))
     check_nothing_lost(set(lines("holder")) - set(machines.run(1, "cat /srv/data/public/lines").splitlines()))

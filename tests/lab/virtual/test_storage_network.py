@@ -128,10 +128,6 @@ def owner(machines: Machines, on: int = 0) -> int:
     return int(group["owner"].removeprefix("node")) if group.get("state") == "online" else 0
 
 
-def holder(machines: Machines) -> int:
-    return int(machines.shown("quorum", "show").get("holder", "").removeprefix("node") or 0)
-
-
 def move(machines: Machines, node: int) -> None:
     if owner(machines) != node:
         machines.quorate("group", "move", "files", "--to", f"node{node}", "--wait")
@@ -141,9 +137,8 @@ def settle(machines: Machines) -> tuple[int, int]:
     """Return the node that controls the quorum disk, and the other one."""
     machines.until_complete(voters=3)
     wait_for_paths(machines)
-    machines.until("the group is online, and the disk has a holder", lambda: owner(machines) and holder(machines))
-    first = holder(machines)
-    return first, 3 - first
+    machines.until("the group is online, and the disk has a holder", lambda: owner(machines) and machines.holder())
+    return machines.holder_and_other()
 
 
 class Writer:
