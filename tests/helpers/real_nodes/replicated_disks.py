@@ -49,7 +49,7 @@ class WrittenDisk:
             machines.run(number, "cat >/usr/local/lib/writer.py; sync", text=WRITER)
         machines.quorate("cluster", "set", "quarantine_threshold=0")
         machines.quorate("group", "create", "files", "--set", "failover_threshold=1000")
-        given = (f"device={DISK}", "file_system=ext4", "copy_rate_mib=4")
+        given = (f"device={DISK}", "file_system=ext4", "copy_rate_mib=12")
         for name, kind, needs, values in (
             ("disk", "Replicated Disk", OWNERS, given),
             ("data", "File System", ("--depends-on", "[disk]"), ("device=/dev/drbd0", "mount_point=/srv/data")),
@@ -84,9 +84,14 @@ class WrittenDisk:
 
     def reports(self, number: int) -> list[tuple[str, str]]:
         """Return the file and the number of each block that the program on a node has reported as written."""
-        lab = self.machines.lab
-        text = (lab.folder / lab.machine(number).name / CONSOLE_LOG).read_text(errors="replace")
-        return re.findall(r"acknowledged ([0-9a-f]{8}) ([0-9]+);", text)
+        return re.findall(r"acknowledged ([0-9a-f]{8}) ([0-9]+);", self._console(number))
+
+    def is_copying(self, number: int) -> bool:
+        """Return True if the kernel of a node has last reported that it sends or receives a copy."""
+        return re.findall(r"conn\( \w+ -> (\w+) \)", self._console(number))[-1] in {"SyncSource", "SyncTarget"}
+
+    def _console(self, number: int) -> str:
+        return (self.lab.folder / self.lab.machine(number).name / CONSOLE_LOG).read_text(errors="replace")
 
     def until_writing(self, number: int) -> None:
         """Wait until the program on a node reports more blocks than the one that may be under way."""
@@ -113,9 +118,9 @@ class WrittenDisk:
         return roles.get("primary") == number and "complete" not in roles
 
     def begin_whole_copy(self, primary: int) -> None:
-        """Let the disk of the standby fail for a moment, and wait until a part of the new copy has arrived."""
+        """Let the disk of the standby fail for a moment, and wait until the new copy runs. It takes over a second."""
         FAILURES["disk of the standby"](self, primary)
-        self.machines.until("the copy has begun", lambda: "SyncSource" in self.machines.run(primary, "cat /proc/drbd"))
+        self.machines.until("the copy has begun", lambda: self.is_copying(1) and self.is_copying(2), every_s=0.5)
 
     def check_nothing_lost(self) -> int:
         """Check that the primary has every block that was reported so far. Return their number."""
@@ -179,9 +184,7 @@ def _during_copy(fault: Fault, *, hits_primary: bool) -> Failure:
         fail, mend = fault(disk, primary if hits_primary else 3 - primary)
         fail()
         witness = 3 - primary if hits_primary else primary
-        disk.machines.until(
-            "the copy is interrupted", lambda: "cs:Sync" not in disk.machines.run(witness, "cat /proc/drbd")
-        )
+        disk.machines.until("the copy is interrupted", lambda: not disk.is_copying(witness))
         mend()
 
     return run
