@@ -69,7 +69,7 @@ class Machines:
             env=backend.environment(machine),
             input=text,
             capture_output=True,
-            text=True,
+            errors="replace",
             timeout=limit_s * self.slow,
             check=False,
         )
@@ -183,13 +183,13 @@ class Machines:
         self.until_booted_again(number, before)
 
     def keep_logs(self, folder: Path) -> None:
-        """Copy the console of each machine into a new folder, and also its journal if the machine answers."""
+        """Copy the console of each machine into a new folder, and also its logs if the machine answers."""
         folder.mkdir(parents=True)
         for machine in self.lab.plan.node_machines:
             shutil.copy(self.lab.folder / machine.name / qemu.CONSOLE_LOG, folder / f"{machine.name}.console")
             with contextlib.suppress(LabError, subprocess.TimeoutExpired):
-                journal = self.attempt(machine.number, "journalctl -o short-precise --no-hostname", limit_s=10)
-                (folder / f"{machine.name}.journal").write_text(journal.stdout)
+                script = "journalctl -o short-precise; find /var/log/quorate -type f -exec tail -vn +1 {} +"
+                (folder / f"{machine.name}.log").write_text(self.attempt(machine.number, script, limit_s=10).stdout)
 
     def disk_file(self, number: int, disk: str = "data1") -> Path:
         """Return the file on this computer that has the bytes of /dev/disk/by-id/virtio-`disk`."""
