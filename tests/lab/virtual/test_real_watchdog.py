@@ -26,14 +26,21 @@ def machines() -> Iterator[Machines]:
         yield made
 
 
+def _hang_until_taken_over(machines: Machines, beacons: Beacons, group: str) -> None:
+    """Let node 1 hang. It stays away after its reset: a quick boot would end the wait, and keep the group there."""
+    boot = machines.boot_id(1)
+    machines.run(1, "systemctl disable --no-reload quorate; sync")
+    machines.run(1, "pkill -STOP -f '^/usr/lib/quorate/.*/python'")  # nothing is left that could end the programs
+    beacons.until_on(group, 2)
+    machines.until_booted_again(1, boot)
+    machines.run(1, "systemctl enable --now quorate; sync")
+
+
 def test_hanging_node_is_reset_before_its_group_starts_elsewhere(machines: Machines, beacons: Beacons) -> None:
     beacons.add("guarded", 1, proof="watchdog")
     beacons.add("unguarded", 1, once=False)
-    boot = machines.boot_id(1)
-    machines.run(1, "pkill -STOP -f '^/usr/lib/quorate/.*/python'")  # nothing is left that could end the programs
-    beacons.until_on("guarded", 2)
+    _hang_until_taken_over(machines, beacons, "guarded")
     assert late_reports(beacons.of("unguarded")), "the lease alone was enough, so this test shows nothing"
-    machines.until_booted_again(1, boot)
 
 
 def test_reboot_moves_the_group_and_disarms_the_watchdog(machines: Machines, beacons: Beacons) -> None:
@@ -103,6 +110,4 @@ def test_upgrade_in_place_keeps_the_group_and_hands_the_armed_watchdog_over(
     assert machines.run(1, f"cat /proc/{sentinel}/cmdline").startswith("/usr/lib/quorate/0.2/")
     beacons.keeps_running(started, TIMEOUT_S + 2)
     assert (machines.boot_id(1), machines.run(1, STATE)) == (boot, "active\n")
-    machines.run(1, "pkill -STOP -f '^/usr/lib/quorate/.*/python'")
-    beacons.until_on("upgraded", 2)
-    machines.until_booted_again(1, boot)
+    _hang_until_taken_over(machines, beacons, "upgraded")
