@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
+from itertools import pairwise
 
 import pytest
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
 
+from quorate.lab import qemu
 from quorate.lab.plan import LabError
 
 pytestmark = ON_VIRTUAL_MACHINES
 DISK = "/dev/disk/by-id/virtio-data1"
+UPTIME_STEP_S = 0.02
+"""Two durations from /proc/uptime can differ by this much, because it has only two decimals."""
 READ = f"dd if={DISK} iflag=direct count=1 status=none"
 
 
@@ -22,6 +27,20 @@ def machines() -> Iterator[Machines]:
 
 def _reaches(machines: Machines, address: str) -> bool:
     return machines.attempt(1, f"ping -c 1 -W 1 {address}").returncode == 0
+
+
+def test_machines_and_the_test_skip_the_same_idle_time(machines: Machines) -> None:
+    """Leases need clocks that run equally fast. Each reading lies inside the one before, and so does its duration."""
+
+    def uptime_s(number: int) -> float:
+        return float(machines.run(number, "cat /proc/uptime").split()[0])
+
+    clocks = (machines.now_s, partial(uptime_s, 1), partial(uptime_s, 2), machines.now_s)
+    begins = [clock() for clock in clocks]
+    machines.run(1, "sleep 10")
+    durations = [clock() - begin for clock, begin in zip(clocks[::-1], begins[::-1], strict=True)]
+    assert all(inner <= outer + UPTIME_STEP_S for inner, outer in pairwise([10, *durations])), durations
+    assert machines.slow == 1 or qemu.skipped_s(machines.lab.folder)
 
 
 def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) -> None:
