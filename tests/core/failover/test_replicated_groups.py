@@ -684,6 +684,18 @@ def test_forecast_says_that_a_failover_waits_for_a_member_that_is_far_behind(
     assert predicted_move(cluster) == (3, [])
 
 
+def test_replica_that_counts_again_reports_that_at_once() -> None:
+    """After a whole copy, a disk learns its position a moment later. Until then, the status names no failover."""
+    cluster = running()
+    whole = cluster.replicas[2]
+    cluster.now += REPORT_INTERVAL_S
+    cluster.disconnect(2, position=(0,))
+    assert not cluster.view.replicas["r"][2].record.counts
+    cluster.replicas[2] = whole
+    cluster.run()
+    assert cluster.view.replicas["r"][2].record.counts
+
+
 def test_forecast_says_that_commits_would_wait_after_a_failover() -> None:
     target, (delay,) = predicted_move(running(required_standbys=1, asynchronous_nodes=("n3",)))
     assert (target, delay.startswith("commits then wait")) == (2, True)

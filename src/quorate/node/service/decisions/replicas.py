@@ -346,7 +346,7 @@ class Replicas:
         if member is None or (known is not None and known.record == fact):
             return None
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
-        if known is not None and early and not asked:
+        if known is not None and early and not asked and known.record.counts == fact.counts:
             details = replace(known.record.details, lags=fact.details.lags, progress=fact.details.progress)
             former = replace(known.record, position=fact.position, highest=fact.highest, details=details)
             if former.problem and fact.problem:  # the text can differ at each attempt
