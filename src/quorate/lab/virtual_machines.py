@@ -17,11 +17,24 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.profiles import Profile, file_name, write_profile
+from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
 from quorate.lab.backends import error_text, role_of
 from quorate.lab.ledger import Process
 from quorate.lab.namespaces import BOOT_LIMIT_S, Namespaces, in_group
-from quorate.lab.plan import CLIENT, CONTROL_NETWORK, IMAGE_FOLDER, Hardware, LabError, Machine, Network, Plan
+from quorate.lab.plan import (
+    CLIENT,
+    CLIENT_NETWORK,
+    CONTROL_NETWORK,
+    IMAGE_FOLDER,
+    Hardware,
+    LabError,
+    Machine,
+    Network,
+    Plan,
+)
+from quorate.model.base import decode, replace
 from quorate.runtime.overriding import override
 
 COMMAND_LIMIT_S: Final = 60.0
@@ -162,16 +175,23 @@ class VirtualMachines(Namespaces):
 
     def delay(self, machine: Machine, networks: Sequence[Network], delay_ms: int, loss_percent: float) -> None:
         """Delay or lose the packets that a node sends on these networks, until the next call or the next boot."""
+        if not machine.number:
+            known = ", ".join(one.name for one in self._plan.node_machines)
+            raise LabError("input_unknown", kind="node", name=repr(machine.name), known=known)
         for network in networks:
             rule = ("netem", "delay", f"{delay_ms}ms", "loss", f"{loss_percent}%")
             self._on_machine(machine, "tc", "qdisc", "replace", "dev", network.interface, "root", *rule)
 
     def share_profile(self, machine: Machine) -> None:
         """Copy root's profile from a node to the client. Commands there are quick, because they are not emulated."""
+        place = f"quorate/profiles/{file_name(self._plan.name)}"
+        text = "".join(self._on_machine(machine, "cat", f"/root/.config/{place}/profile.json"))
+        # The client is not on the networks of the cluster.
+        endpoints = tuple(
+            f"https://{CLIENT_NETWORK.address(one.host)}:{DEFAULT_PORT}" for one in self._plan.node_machines
+        )
         home = Path(self.environment(self._client)["XDG_CONFIG_HOME"])
-        home.mkdir(exist_ok=True)
-        pack = shlex.join(self.command(machine, ("tar", "-C", "/root/.config", "-cf", "-", "quorate")))
-        self._on_computer(machine, ("sh", "-c", f'{pack} | tar -C "$0" -xf -', str(home)))
+        write_profile(home / place, replace(decode(text.encode(), Profile, place), endpoints=endpoints))
 
     def _require_node(self, machine: Machine) -> None:
         if not machine.number:

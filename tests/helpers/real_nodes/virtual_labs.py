@@ -116,6 +116,7 @@ class Machines:
         self.nodes = tuple(range(1, nodes + 1))
         replace(self.lab.recipe(lambda _: None), settings=tuple(settings)).bring_up(nodes)
         self.until_complete(voters=3 if nodes == 3 else 1)
+        self.run(CLIENT, "quorate node list")  # without an endpoint, as the manual says
         for number in self.nodes:
             self.run(number, "sync")
 
