@@ -249,3 +249,14 @@ def test_replicated_disk_is_refused_if_a_disk_has_data_or_another_size(nodes: Tw
     assert "not on node2 (it contains ext4" in printed
     assert "(2,147,483,648 bytes) on node2; both must have the same size" in printed
     assert "shop" not in nodes.line.run("resource", "list")
+
+
+def test_device_of_another_replicated_disk_is_not_taken_for_a_foreign_one(nodes: TwoNodes) -> None:
+    disk = ("replicated_disk", "--possible-owner", "node1,node2", "--set")
+    nodes.line.run("group", "create", "first")
+    nodes.line.run("resource", "create", "disk", "--group", "first", "--type", *disk, "device=/dev/a")
+    for world in nodes.worlds:
+        world.checks["replicated_disk"] = check("minor_free", "the device is free", "minor", passed=False)
+
+    assert "choose a free number: minor=1" in create(nodes, *disk, "device=/dev/b", status=2)
+    assert "[disk_refused" in create(nodes, *disk, "device=/dev/b", "--set", "minor=1", status=2)

@@ -11,6 +11,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
+from quorate.model.resources.replication import ReplicaFact
 from quorate.output.service_templates import TEMPLATES, Template, command_of
 
 ANSWERS = {
@@ -226,3 +227,42 @@ def test_replicated_disk_needs_two_nodes_and_its_own_number_and_has_no_choice_of
     assert "[pair_has_no_choice" in line.run(
         "resource", "set", "a/replicated-disk", "--required-standbys", "1", status=2
     )
+
+
+def test_wrong_node_with_the_data_is_the_only_error_also_beside_another_disk(line: CommandLine) -> None:
+    line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
+    second = ("add", "b", "--disk", "/dev/b", "--replicated", "minor=1", "--mount-point", "/srv/b", "--no-start")
+
+    printed = line.run(*second, "take_over_from=node3", "--possible-owner", "node1,node2", status=2)
+
+    assert (printed.count("error:"), "valid data: node1 or node2" in printed) == (1, True)
+    line.run(*second, "take_over_from=Node2", "--possible-owner", "node1,node2")
+
+
+@pytest.mark.parametrize(
+    ("change", "next_change"),
+    [("minor=4", "device=/dev/drbd4"), ("--possible-owner node1,node3", "--possible-owner node1,node3")],
+)
+def test_change_of_a_replicated_disk_names_the_change_that_its_file_system_needs(
+    line: CommandLine, change: str, next_change: str
+) -> None:
+    line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
+
+    line.run("resource", "set", "a/replicated-disk", *change.split())
+
+    assert f"quorate resource set a/disk {next_change}" in line.printed[-1]
+    line.run("resource", "set", "a/disk", *next_change.split())
+
+
+@pytest.mark.parametrize(
+    ("change", "warns"),
+    [("device=/dev/b", True), ("--possible-owner node1,node3", True), ("device@node1=/dev/b", False)],
+)
+def test_change_warns_only_if_it_gives_up_a_disk_that_has_the_data(line: CommandLine, change: str, warns: bool) -> None:
+    line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
+    key = keys.fact_replica(2, str(resources_of(line, "a")["replicated-disk"]["id"]))
+    line.do(line.world.put((key, ReplicaFact(incarnation="2.a", data="d", complete=True))))
+
+    line.run("resource", "set", "a/replicated-disk", *change.split(), "--preview")
+
+    assert ("/dev/vg0/a on node2 has the data" in line.printed[-1]) == warns

@@ -319,7 +319,7 @@ def test_a_default_that_one_resource_uses_is_not_also_listed_as_not_needed() -> 
     assert (text.count("resource-stickiness=100"), text.count("priority=5")) == (1, 1)
 
 
-def with_drbd(device: str, nodes: str = "n1 n2", more: str = "") -> str:
+def with_drbd(device: str, nodes: str = "n1 n2", more: str = "", primaries: int = 1) -> str:
     """Return the configuration that the guides of DRBD show."""
     monitors = '<op name="monitor" interval="29s" role="Master"/><op name="monitor" interval="31s" role="Slave"/>'
     disk = primitive("drbd", "ocf:linbit:drbd", "drbd_resource=r0", ops=f'{monitors}<op name="promote" timeout="90"/>')
@@ -327,7 +327,7 @@ def with_drbd(device: str, nodes: str = "n1 n2", more: str = "") -> str:
         "fs", "ocf:heartbeat:Filesystem", f"device={device} directory=/srv fstype=ext4 options=nosuid,nodev"
     )
     address = primitive("ip", "ocf:heartbeat:IPaddr2", "ip=192.0.2.1")
-    meta = "promotable=true master-max=1 master-node-max=1 clone-max=2 clone-node-max=1 notify=true"
+    meta = f"promotable=true master-max={primaries} master-node-max=1 clone-max=2 clone-node-max=1 notify=true"
     constraints = (
         '<rsc_colocation id="c" rsc="g" with-rsc="ms" with-rsc-role="Master" score="INFINITY"/>'
         '<rsc_order id="o" first="ms" first-action="promote" then="g" then-action="start"/>'
@@ -352,3 +352,10 @@ def test_drbd_with_more_nodes_or_volumes_than_a_replicated_disk_has_is_reported(
     assert "several_disks" in from_pacemaker(with_drbd("/dev/drbd/by-res/r0/1")).codes
     ban = '<rsc_location id="l" rsc="ms" node="n2" score="-INFINITY"/>'
     assert from_pacemaker(with_drbd("/dev/drbd0", "n1 n2 n3", ban)).resources["drbd"].possible_owners == ("n1", "n3")
+
+
+def test_drbd_with_two_primaries_or_an_outdated_side_is_reported_with_this_reason() -> None:
+    assert "drbd_form" in from_pacemaker(with_drbd("/dev/drbd0", primaries=2)).codes
+    rule = '<rule role="Master" score="-INFINITY"><expression attribute="#uname" operation="ne" value="n2"/></rule>'
+    fence = f'<rsc_location id="drbd-fence-by-handler-r0-ms" rsc="ms">{rule}</rsc_location>'
+    assert from_pacemaker(with_drbd("/dev/drbd0", more=fence)).codes == {"drbd", "drbd_outdated", "witness"}

@@ -121,7 +121,8 @@ class _Resources:
         ):
             agents = dict.fromkeys(one.take("type") for one in element.walk() if one.tag == "primitive")
             name = f"{element.title} ({', '.join(agents)})" if any(agents) else element.title
-            self._report.left_out(element, warning("import_copies", name=name))
+            why = warning("import_drbd_form", name=name) if "drbd" in agents else warning("import_copies", name=name)
+            self._report.left_out(element, why)
 
     def _copies(self, clone: Element, primitives: list[Primitive]) -> int | str:
         """Return the property `copies` for a clone. Return 0 if its copies differ, or if a type allows none."""

@@ -32,6 +32,8 @@ def add_locations(
         constraint.allow("resource-discovery", "always")
         if not own:
             leave_out(drafts, constraint, "a pattern or a set of resources")
+        elif constraint.take("id").startswith("drbd-fence-by-"):
+            drafts.report.left_out(constraint, warning("import_drbd_outdated", name=constraint.title))
         elif own in fences:
             # Any node can call a fence device. Nothing is lost if only the nodes that it fences were kept from it.
             scores = _scores(drafts, constraint, attributes)

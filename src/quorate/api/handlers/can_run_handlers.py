@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from quorate.api.call import Call
 from quorate.control.execution.executor import TemporarilyRefused
+from quorate.control.groups.replicated_disks import disks_by_device
 from quorate.control.groups.second_copy import Copies
 from quorate.control.groups.tried_values import tried_values, value_problems
 from quorate.control.queries import can_run as checks
@@ -19,6 +20,7 @@ from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import NOT_RUNNING, PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.replicated_disks import device_of
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
@@ -69,6 +71,8 @@ async def objections_to_disks(call: Call[Any], new: CanRunRequest) -> list[Probl
         return []
     answers = await _ask_nodes(call, replace(question, is_patient=True), asked)
     failed = [one for one in checks.show_checks(call.context, new, question, answers).checks if not one.passed]
+    if device_of(question.properties.get("minor")) in disks_by_device(call.context.view):
+        failed = [one for one in failed if one.property != "minor"]  # the change names the resource and a free number
     places = ("type" if one.property == "type" else f"properties.{one.property}" for one in failed)
     return [error("disk_refused", where=where, finding=one.what) for where, one in zip(places, failed, strict=True)]
 

@@ -27,6 +27,7 @@ from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
 
 MAX_CHANGES: Final = 100
 """The database allows 2,048 operations in a transaction."""
+_MISSING: Final = frozenset({"name_unknown", "dependency_in_other_group"})
 
 
 class SingleRoute(Protocol):
@@ -186,7 +187,7 @@ def _combined(
             done.append(change.answer)
         except Refused as refused:
             # After a refused change, later ones can miss the object that it would have created.
-            problems += _at(number, (one for one in refused.problems if not problems or one.code != "name_unknown"))
+            problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
     if problems:
         raise Refused(problems)
     first, name = done[0], title or counted(len(parts), "change")

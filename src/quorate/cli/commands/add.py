@@ -61,7 +61,7 @@ FIRST_START_S: Final = 120.0
     help="Run the service on so many nodes at once.",
 )
 @click.option("--disk", metavar="DEVICE", callback=not_empty, help="Mount this disk first.")
-@click.option("--replicated", is_flag=True, help="Two nodes have one each; format, copy (DRBD).")
+@click.option("--replicated", is_flag=True, help="Format --disk, and mirror it on two nodes.")
 @click.option("--mount-point", metavar="FOLDER", callback=not_empty, help="Mount the disk here.")
 @click.option("--file-system", metavar="KIND", callback=not_empty, help="File system of the disk. Default: ext4.")
 @click.option("--preferred", default="", metavar="NODE,NODE", callback=not_empty, help="Run here if possible.")
@@ -204,6 +204,7 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
 
 
 def _say_next(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
+    from quorate.model.resources.replicated_disks import REPLICATED_DISK
     from quorate.output.copies import place_of
     from quorate.schema.objects import ClusterStatus, GroupView
 
@@ -215,6 +216,8 @@ def _say_next(session: Session, name: str, front: str, address: str, *, is_start
     for database in (one for one in group.resources if one.type == "postgresql"):
         say(f"to create users and databases, log in on {group.owner if is_started else 'its node after the start'}:")
         say(f"  {_login_command(database)}")
+    if is_started and any(one.type == REPLICATED_DISK for one in group.resources):
+        say(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
     for problem in session.fetch(ClusterStatus, "cluster").problems:
         if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
             print_problem(problem)

@@ -26,6 +26,7 @@ from quorate.control.groups.dependencies import (
     resource_cycle_problems,
 )
 from quorate.control.groups.durability import combination_problems, durability_problems
+from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import clear_secret_problems, instance_problems
 from quorate.control.groups.second_copy import Copies, second_copy_problems
 from quorate.control.groups.secret_properties import secret_problems
@@ -49,7 +50,7 @@ from quorate.model.resources.copies import copy_id
 from quorate.model.resources.dependency import Expression
 from quorate.model.resources.node_values import AT, general_values, property_of, values_on
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect
-from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of, port_of
+from quorate.model.resources.replicated_disks import REPLICATED_DISK
 from quorate.model.resources.resource_type import (
     NEVER_MS,
     Characteristic,
@@ -174,6 +175,7 @@ def create_resource(
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
     spec = with_type_requirements(replace(plain, **{**defaults, **fields_of(RESOURCE, values)}), manifest)
     spec = with_secrets(spec, _set(secret_values(manifest, request.properties)), change_context)
+    problems += replicated_disk_problems(view, None, spec)
     if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
@@ -262,6 +264,7 @@ def change_resource(
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     if manifest is not None:
+        problems += replicated_disk_problems(view, spec, changed)
         in_use = _in_use_problems(view, manifest, changed) + new_disk_problems(view, types, changed)
         if properties != spec.properties and in_use:
             raise Refused([*problems, *in_use])
@@ -277,7 +280,7 @@ def change_resource(
 
 
 def _in_use_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    checks = (_address_problems, _data_folder_problems, _port_problems, _minor_problems)
+    checks = (_address_problems, _data_folder_problems, _port_problems)
     return [problem for check in checks for problem in check(view, manifest, spec)]
 
 
@@ -295,20 +298,6 @@ def _port_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) ->
         for other in (known.record for known in view.stored_resources.values())
         if other.type == spec.type and other.id != spec.id and place(other) == place(spec)
     ]
-
-
-def _minor_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem if another Replicated Disk offers the same device, or has the same port."""
-    if manifest.name != REPLICATED_DISK:
-        return []
-    others = [one.record for one in view.stored_resources.values() if one.record.type == spec.type]
-    users = {device_of(other.properties.get("minor")): other for other in others if other.id != spec.id}
-    if (user := users.get(device := device_of(spec.properties.get("minor")))) is None:
-        port = port_of(spec.properties)
-        names = (view.full_name(other) for other in users.values() if port_of(other.properties) == port)
-        return [error("database_port_in_use", where="properties.port", resource=name, port=port) for name in names]
-    free = next(minor for minor in range(len(users) + 1) if device_of(minor) not in users)
-    return [error("minor_in_use", where="properties.minor", resource=view.full_name(user), device=device, free=free)]
 
 
 def _data_folder_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:

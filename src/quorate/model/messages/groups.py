@@ -105,7 +105,7 @@ PROBLEMS: Final[Messages] = {
     "node_cannot_own": Message(
         "group {group} cannot move to {node!n}: {reason}",
         cause="A group moves only to a node that can run it now.",
-        remedy="name another node; if no node is named, the group moves to the best one",
+        remedy="try again when that has changed, or name another node; without a node, the cluster chooses",
         status=409,
     ),
     "nothing_replicated": Message(

@@ -71,7 +71,17 @@ PROBLEMS: Final[Messages] = {
         cause="The type Replicated Disk sets DRBD 8.4 up by itself, and does not read the files in /etc/drbd.d. It "
         "needs internal metadata.",
         remedy="set device to what `drbdadm sh-ll-dev` prints for it, and take_over_from to the node that is primary. "
-        "Stop the resource in Pacemaker before you apply the file",
+        "Before you apply the file, stop the resource in Pacemaker, and move its file out of /etc/drbd.d",
+    ),
+    "import_drbd_form": Message(
+        "{name} was not carried over, because a Replicated Disk takes the place of DRBD only with one primary",
+        cause="The agent must be alone in a promotable clone with promoted-max=1, and must have drbd_resource.",
+        remedy="check promotable, promoted-max and drbd_resource. Do not start groups that need two primaries",
+    ),
+    "import_drbd_outdated": Message(
+        "DRBD has made {name}, because only the node that it names has the newest data",
+        cause="DRBD adds this constraint when it loses its peer, and removes it after the next copy.",
+        remedy="let both sides become UpToDate first, or set take_over_from to this node",
     ),
     "import_several_disks": Message(
         "group {group} uses more devices of DRBD than the one of resource {name}",

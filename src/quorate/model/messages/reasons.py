@@ -538,7 +538,7 @@ CAUSES: Final[Messages] = {
     "copy_ended": Message("this copy should not run any more", cause="The copy stops, and then it does not exist."),
     "created": Message("the group is new", cause="This is the first assignment of the group."),
     "data_found": Message(
-        "another node has the data",
+        "the data were found there",
         cause="The group has a new resource with replicas, which begins on the node that has data.",
     ),
     "drained": Message(

@@ -292,6 +292,22 @@ PROBLEMS: Final[Messages] = {
         "works, and that their disks have no data, are not in use, and have the same size.",
         remedy="correct that, and try again; nothing was written to the disks",
     ),
+    "disk_user_must_change": Message(
+        "resource {resource} still names the previous device or nodes, so it cannot start with the new ones",
+        cause="A change of a Replicated Disk does not change the other resources of its group.",
+        remedy="change it, too: quorate resource set {resource!q} {change}",
+    ),
+    "disk_with_data_given_up": Message(
+        "{device} on {node!n} has the data, and the resource does not name this disk any more",
+        cause="The data stay on this disk. The new disk must be empty, and gets a copy from the other node. Until "
+        "then, the group cannot fail over. Another name for the same disk needs no copy.",
+        remedy="keep the other disk until the new one has a complete copy: quorate group show {group!q}",
+    ),
+    "take_over_from_no_owner": Message(
+        "take_over_from is {name}, but no possible owner has this name",
+        cause="The data of a Replicated Disk come from one of its two nodes.",
+        remedy="name the node with the valid data: {owners}",
+    ),
     "minor_in_use": Message(
         "{device} is already the device of {resource}",
         cause="Each Replicated Disk needs its own number, which is 0 if none is given.",

@@ -153,7 +153,7 @@ PROBLEMS: Final[Messages] = {
         "the replica of resource {resource} on {node!n} makes no progress: {why}",
         cause="The primary runs, but the replica does not get or apply its changes. A failover cannot use this "
         "replica, or must wait for it.",
-        remedy="correct the cause, or give it a new copy: quorate replica rebuild {group!q} --node {node}",
+        remedy="correct the cause; if its data are damaged: quorate replica rebuild {group!q} --node {node}",
     ),
     "replica_lags": Message(
         "the replica of resource {resource} on {node!n} is far behind the primary ({lag})",

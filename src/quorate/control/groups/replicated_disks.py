@@ -1,0 +1,75 @@
+"""Check a new or changed Replicated Disk against the other resources of the cluster (decision 0267)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.reasons import node_name
+from quorate.model.problems import Problem, error, quoted, warning
+from quorate.model.resources.node_values import values_on
+from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of, port_of
+from quorate.model.resources.workload import ResourceSpec
+from quorate.model.shown_text import listed
+
+
+def disks_by_device(view: ClusterView) -> dict[str, ResourceSpec]:
+    """Return all Replicated Disks, by the path of the device that each offers."""
+    specs = (known.record for known in view.stored_resources.values())
+    return {_device(spec): spec for spec in specs if spec.type == REPLICATED_DISK}
+
+
+def replicated_disk_problems(view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
+    """Yield the errors and warnings for a resource, if it is a Replicated Disk. `before` is None for a new one."""
+    if spec.type != REPLICATED_DISK:
+        return
+    yield from _in_use(view, spec)
+    # After the first start, the name has no effect, and its node may be replaced.
+    source = str(spec.properties.get("take_over_from") or "") if spec.id not in view.replication else ""
+    owners = [node_name(view, node) for node in spec.possible_owners]
+    if source and owners and source.casefold() not in map(str.casefold, owners):
+        where = "properties.take_over_from"
+        yield error("take_over_from_no_owner", where=where, name=quoted(source), owners=listed(owners, "or"))
+    if before is not None:
+        yield from _replicas_given_up(view, before, spec)
+        yield from _members_left_behind(view, before, spec)
+
+
+def _device(spec: ResourceSpec) -> str:
+    return device_of(spec.properties.get("minor"))
+
+
+def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
+    """Yield an error if another Replicated Disk offers the same device, or has the same port."""
+    others = {device: other for device, other in disks_by_device(view).items() if other.id != spec.id}
+    device, port = _device(spec), port_of(spec.properties)
+    if (user := others.get(device)) is not None:
+        free = next(minor for minor in range(len(others) + 1) if device_of(minor) not in others)
+        yield error("minor_in_use", where="properties.minor", resource=view.full_name(user), device=device, free=free)
+        return
+    for other in others.values():
+        if port_of(other.properties) == port:
+            yield error("database_port_in_use", where="properties.port", resource=view.full_name(other), port=port)
+
+
+def _replicas_given_up(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
+    """Yield a warning for each disk that has the data, but that the resource does not name any more."""
+    facts, group = view.replicas.get(spec.id, {}), view.groups[spec.group].record.name
+    for node in before.possible_owners:
+        old, new = (values_on(one.properties, str(node)).get("device") for one in (before, spec))
+        if node in facts and facts[node].record.complete and (old != new or node not in spec.possible_owners):
+            where = "properties.device" if old != new else "possible_owners"
+            yield warning("disk_with_data_given_up", where=where, device=old, node=node_name(view, node), group=group)
+
+
+def _members_left_behind(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
+    """Yield a warning for each other resource of the group that still names the previous device or nodes."""
+    old, new, owners = _device(before), _device(spec), set(spec.possible_owners)
+    for other in (one for one in view.resources_of[spec.group].values() if one.id != spec.id):
+        name = view.full_name(other)
+        for key, value in other.properties.items():
+            if value == old != new:
+                yield warning("disk_user_must_change", where="properties.minor", resource=name, change=f"{key}={new}")
+        if other.possible_owners and owners.difference(before.possible_owners, other.possible_owners):
+            change = f"--possible-owner {','.join(node_name(view, node) for node in spec.possible_owners)}"
+            yield warning("disk_user_must_change", where="possible_owners", resource=name, change=change)
