@@ -57,7 +57,7 @@ class VirtualMachines(Namespaces):
 
     def __init__(self, plan: Plan, hardware: Hardware, folder: Path) -> None:
         super().__init__(plan, folder)
-        self._hardware = hardware
+        self._plan, self._hardware = plan, hardware
         self._client = plan.machine(CLIENT)
 
     @override

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import pairwise
 
@@ -35,7 +35,7 @@ def test_machines_and_the_test_skip_the_same_idle_time(machines: Machines) -> No
     def uptime_s(number: int) -> float:
         return float(machines.run(number, "cat /proc/uptime").split()[0])
 
-    clocks = (machines.now_s, partial(uptime_s, 1), partial(uptime_s, 2), machines.now_s)
+    clocks: list[Callable[[], float]] = [machines.now_s, partial(uptime_s, 1), partial(uptime_s, 2), machines.now_s]
     begins = [clock() for clock in clocks]
     machines.run(1, "sleep 10")
     durations = [clock() - begin for clock, begin in zip(clocks[::-1], begins[::-1], strict=True)]
