@@ -70,9 +70,6 @@ class Eviction(Value, frozen=True, kw_only=True):
     reason: str = ""
     force: bool = False
     """If true, groups that no other node can run are taken offline. If false, such groups delay the eviction."""
-    member: str = ""
-    """The id of the node's member of the cluster database, in hexadecimal. It is recorded before the member is
-    removed."""
 
 
 class EvictedNode(Value, frozen=True, kw_only=True):
@@ -89,8 +86,6 @@ class EvictedNode(Value, frozen=True, kw_only=True):
     public_key: str = ""
     """The SHA-256 of the node's public key. Other nodes identify the evicted machine by this value when the machine
     asks for the shared keys."""
-    member: str = ""
-    """The id of the node's member of the cluster database. Empty if the node had no member."""
     peer: str = ""
     """The address at which the other members reached the node's member. If an unknown member is found at this address
     later, it is removed, too."""

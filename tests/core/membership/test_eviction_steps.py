@@ -72,10 +72,6 @@ def test_eviction_removes_the_database_member_then_the_vote_then_the_records() -
     cluster = Cluster()
     cluster.member(3, up=False)
     asked(cluster)
-    remembered = step(cluster, member=0xAB)
-    assert isinstance(remembered, Commit)
-    assert not remembered.removes
-    apply(cluster, remembered)
     assert step(cluster, member=0xAB) == EvictionWait(), "core.votes takes the member away"
     assert is_evicted_and_down(cluster.view, 3)
     assert isinstance(step(cluster), EvictionWait), "the record of its vote goes before the rest"
@@ -89,7 +85,7 @@ def test_eviction_removes_the_database_member_then_the_vote_then_the_records() -
     assert 3 not in cluster.view.nodes
     assert 3 not in cluster.view.authority.members
     gone = cluster.view.evicted[3].record
-    assert gone == EvictedNode(node=3, name="n3", at=AT, at_s=1000.0, author="ann", reason="sold", member="ab")
+    assert gone == EvictedNode(node=3, name="n3", at=AT, at_s=1000.0, author="ann", reason="sold")
     assert Delete("fact/3/node") in last.writes
     assert Delete(keys.name("node", "n3")) in last.writes
 

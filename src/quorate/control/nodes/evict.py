@@ -54,7 +54,6 @@ def evict_node(
         author=change_context.author,
         reason=change_context.reason,
         force=request.force,
-        member=known.member if known is not None else "",
     )
     return change_node_intent(
         view,

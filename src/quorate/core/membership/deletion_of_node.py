@@ -33,7 +33,6 @@ def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> Ev
         author=eviction.author,
         reason=eviction.reason,
         public_key=spec.public_key,
-        member=eviction.member,
         peer=spec.peer_url if spec.fabric_address else "",
     )
 

@@ -20,9 +20,9 @@ from quorate.core.quorum.light_witness_view import light_witness_problem, may_go
 from quorate.core.quorum.votes import has_majority, majority_of
 from quorate.core.reasons import node_title
 from quorate.model import keys
-from quorate.model.base import LocalValue, encode, replace
+from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
-from quorate.model.records import Guard, Put, Unchanged, Write, guard
+from quorate.model.records import Guard, Unchanged, Write, guard
 
 
 class EvictionWait(LocalValue):
@@ -126,9 +126,5 @@ def next_eviction_step(
         if is_last:
             writes += deletion_of_node(view, spec, evicted_node(eviction, spec, at, at_s), guards)
         return Commit(tuple(guards), tuple(writes), removes=is_last)
-    if member is not None and eviction.member != f"{member:x}":
-        # The evicted machine keeps a folder that is named after the id of its database member.
-        asked = replace(intent.record, eviction=replace(eviction, member=f"{member:x}"))
-        return Commit(tuple(guards), (Put(f"{keys.INTENT_NODE}{node}", encode(asked)),))
     obstacle = vote_obstacle(view, node)
     return EvictionWait(f"{with_kind(spec.name)} keeps its vote: {obstacle}" if obstacle else "")

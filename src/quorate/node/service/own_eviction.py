@@ -105,4 +105,4 @@ class OwnEviction:
             remedy="the state folder of this machine was renamed and kept; to let the machine join again: quorate "
             "token create on a node of the cluster, then quorate node join here",
         )
-        self._run_loop.end(stop_node=True, archive_state=record.member or f"node-{record.node}")
+        self._run_loop.end(stop_node=True, archive_state=f"node-{record.node}")
