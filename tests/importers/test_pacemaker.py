@@ -129,7 +129,7 @@ def test_the_time_limits_of_an_agent_are_those_of_its_operations() -> None:
         (primitive("a", "ocf:linbit:drbd"), "refused", []),
         (primitive("a", "ocf:pacemaker:remote"), "no_type", []),
         (primitive("a", "os:system"), "no_type", []),
-        (clone("c", primitive("a", "ocf:linbit:drbd")), "copies", []),
+        (clone("c", primitive("a", "ocf:linbit:drbd")), "drbd_form", []),
         (clone("c", primitive("a", "ocf:heartbeat:galera")), "copies", []),
         (clone("c", primitive("a", "ocf:heartbeat:redis"), "globally-unique=true"), "copies", []),
         (clone("c", primitive("a", "ocf:heartbeat:IPaddr2", "ip=192.0.2.1"), ""), "copies", []),

@@ -106,13 +106,13 @@ def _kill_users(number: int) -> None:
         with contextlib.suppress(OSError):  # the process has ended
             handle = os.pidfd_open(int(process.name))  # first, so that no later process with this id gets the signal
             try:
-                if _uses(process, number):
+                if uses_device(process, number):
                     signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
 
 
-def _uses(process: Path, number: int) -> bool:
+def uses_device(process: Path, number: int) -> bool:
     """Return True if a process has the device or one of its files open. Other files may be on a server that hangs."""
     major, minor = os.major(number), os.minor(number)
     if b" %02x:%02x " % (major, minor) in (process / "maps").read_bytes():
