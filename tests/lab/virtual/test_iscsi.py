@@ -32,7 +32,7 @@ exit
 LOGIN = """
 iscsiadm --mode discovery --type sendtargets --portal 10.77.5.3
 iscsiadm --mode node --op update --name node.startup --value automatic
-iscsiadm --mode node --login
+systemctl start open-iscsi
 udevadm settle
 """
 CLIENTS = """
