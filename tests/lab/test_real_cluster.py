@@ -95,18 +95,15 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
 
 @pytest.mark.conformance("VA-03")
 def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster) -> None:
-    def all_disks_are_measured() -> bool:
-        """A database member that has just started, as in the test before, need not have a figure yet."""
-        machines = cluster.read_json(PREFERRED_NODE, "validate")["machines"]
-        assert isinstance(machines, list)
-        return all(machine["facts"]["sync_ms"] > 0 for machine in machines)
-
     with under_watch(cluster):
         began_s = boot_time_s()
-        until("a validation has the speed of all disks", all_disks_are_measured)
+        report = cluster.read_json(PREFERRED_NODE, "validate")
         cluster.until_cluster_had_its_chance(*NODES)
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
+    machines = report["machines"]
+    assert isinstance(machines, list)
+    assert all(machine["facts"]["sync_ms"] > 0 for machine in machines)
 
 
 @pytest.mark.shows("promise 3")
