@@ -27,7 +27,7 @@ def machines() -> Iterator[Machines]:
 
 
 def _hang_until_taken_over(machines: Machines, beacons: Beacons, group: str) -> None:
-    """Let node 1 hang. It stays away after its reset: a quick boot would end the wait, and keep the group there."""
+    """Let node 1 hang. Quorate stays off after the reset, or the group could start on node 1 again."""
     boot = machines.boot_id(1)
     machines.run(1, "systemctl disable --no-reload quorate; sync")
     machines.run(1, "pkill -STOP -f '^/usr/lib/quorate/.*/python'")  # nothing is left that could end the programs

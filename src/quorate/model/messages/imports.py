@@ -74,7 +74,7 @@ PROBLEMS: Final[Messages] = {
         "Before you apply the file, stop the resource in Pacemaker, and move its file out of /etc/drbd.d",
     ),
     "import_drbd_form": Message(
-        "{name} was not carried over, because a Replicated Disk takes the place of DRBD only with one primary",
+        "{name} was not carried over, because only a DRBD resource with one primary can be imported",
         cause="The agent must be alone in a promotable clone with promoted-max=1, and must have drbd_resource.",
         remedy="check promotable, promoted-max and drbd_resource. Do not start groups that need two primaries",
     ),

@@ -298,10 +298,10 @@ PROBLEMS: Final[Messages] = {
         remedy="change it, too: quorate resource set {resource!q} {change}",
     ),
     "disk_with_data_given_up": Message(
-        "{device} on {node!n} has the data, and the resource does not name this disk any more",
+        "{device} on {node!n} has the data, but the resource will no longer use this disk",
         cause="The data stay on this disk. The new disk must be empty, and gets a copy from the other node. Until "
-        "then, the group cannot fail over. Another name for the same disk needs no copy.",
-        remedy="keep the other disk until the new one has a complete copy: quorate group show {group!q}",
+        "then, the group cannot fail over. If only the path has changed, no copy is needed.",
+        remedy="erase no disk until the new one has a complete copy: quorate group show {group!q}",
     ),
     "take_over_from_no_owner": Message(
         "take_over_from is {name}, but no possible owner has this name",

@@ -247,7 +247,7 @@ class KernelDevice(Device):
         await wait_with_progress(self._context, f"waiting for {words[0]}", run(*words, limit_s=LONG_LIMIT_S))
 
 
-OTHER_USER: Final = "is in use; set another minor. To take a device of drbdadm over, take it down first"
+OTHER_USER: Final = "is in use; set another minor. To take over an existing device, stop it first"
 
 
 def version_fault(text: str) -> str:
