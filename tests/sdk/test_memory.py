@@ -58,3 +58,9 @@ def test_context_shows_a_lock_until_the_type_unlocks(reason: str, shown: str) ->
     assert context.locked == shown
     context.unlock()
     assert not context.locked
+
+
+async def test_replicated_disk_is_held_only_with_a_lease() -> None:
+    await MemoryContext({}, World()).mounts.hold_replicated_disk(0)
+    with pytest.raises(HoldRefused):
+        await MemoryContext({}, World(grants_holdings=False)).mounts.hold_replicated_disk(0)
