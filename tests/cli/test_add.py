@@ -229,6 +229,12 @@ def test_replicated_disk_needs_two_nodes_and_its_own_number_and_has_no_choice_of
     )
 
 
+def test_preview_says_if_a_disk_would_be_formatted(line: CommandLine) -> None:
+    words = ("add", "a", *REPLICATED, "--possible-owner", "node1,node2", "--preview")
+    assert "would format /dev/vg0/a" in line.run(*words)
+    assert "would format" not in line.run(*words, "take_over_from=node1")
+
+
 def test_wrong_node_with_the_data_is_the_only_error_also_beside_another_disk(line: CommandLine) -> None:
     line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
     second = ("add", "b", "--disk", "/dev/b", "--replicated", "minor=1", "--mount-point", "/srv/b", "--no-start")

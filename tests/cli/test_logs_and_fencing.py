@@ -6,7 +6,10 @@ import json
 
 import pytest
 from in_memory.command_line import CommandLine
+from in_memory.commands_run import run
 
+from quorate.control.execution import wait
+from quorate.control.groups.restart import restart_resource, restarted
 from quorate.node.config.paths import FilePaths
 
 
@@ -70,6 +73,19 @@ def test_restart_of_a_stopped_group_starts_it(line: CommandLine) -> None:
     line.run("group", "stop", "web")
     line.run("group", "restart", "web")
     assert json.loads(line.run("group", "show", "web", "--json"))["desired_state"] == "online"
+
+
+@pytest.mark.usefixtures("server")
+@pytest.mark.parametrize(("owner", "outcome"), [(1, "done"), (2, "failed")])
+def test_restart_has_failed_if_the_resource_runs_on_another_node(line: CommandLine, owner: int, outcome: str) -> None:
+    world = line.world
+    done = line.do(run(world, lambda view, context: restart_resource(view, "server", context)))
+    check = restarted(wait.resource_online)(world.view, done)
+
+    line.do(world.assign("web", owner, 2))
+    line.do(world.report_desired_states("web"))
+
+    assert check(world.view) == outcome
 
 
 def test_node_is_fenced_by_the_next_level_if_a_device_fails(line: CommandLine) -> None:

@@ -122,6 +122,10 @@ def add(
         raise Refused([_placed(one, resources) for one in refused.problems]) from None
     changed = with_findings(changed, found)
     failed = f"created, but it does not start. Correct it, or remove it with: quorate group destroy {quote(name)} --yes"
+    if session.preview and not session.as_json:
+        for disk in (one.properties for one in resources if one.name == REPLICATED):
+            if not disk.get("take_over_from"):
+                say(f"The first start would format {disk['device']}, and copy it to the other node.")
     if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
         session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:

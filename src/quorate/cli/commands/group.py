@@ -165,7 +165,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
       quorate group restart web --wait
     """
     changed = session.change("POST", "groups", name, "restart", ignore_locked=ignore_locked)
-    session.finish(changed, "restarted", "is restarting")
+    session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
 
 
 @group.command()

@@ -85,7 +85,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
       quorate resource restart site --wait
     """
     changed = session.change("POST", "resources", name, "restart", ignore_locked=ignore_locked)
-    session.finish(changed, "restarted", "is restarting")
+    session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
 
 
 @resource.command()

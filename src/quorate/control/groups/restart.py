@@ -89,14 +89,21 @@ def _restart(
 
 
 def restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
-    """Return the maker of the condition that the owner has stopped everything, and that `online` holds again."""
+    """Return the maker of the condition that the owner has stopped everything, and that `online` holds again.
 
-    def until(_: ClusterView, done: ChangeResult) -> Condition:
+    The restart has failed if the group has left its node, also if it runs on another one now.
+    """
+
+    def until(before: ClusterView, done: ChangeResult) -> Condition:
         is_online = online(done.id)
+        group = before.resources[done.id].record.group if done.id in before.resources else done.id
+        first = assignment_of(before, group)
 
         def check(view: ClusterView) -> Outcome:
-            group = view.resources[done.id].record.group if done.id in view.resources else done.id
             assignment, members = assignment_of(view, group), view.resources_of.get(group, {})
+            is_restart = any(request.id == done.operation for request in view.intent(group).fail.values())
+            if is_restart and first is not None and assignment is not None and assignment.owner != first.owner:
+                return "failed"
             is_waiting = assignment is not None and any(
                 (request.id, request.number) == (done.operation, assignment.number)
                 and resource in members

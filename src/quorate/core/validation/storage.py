@@ -93,4 +93,7 @@ def check_storage(measured: Measurements) -> ValidationCheck:
         if sync_ms > SLOW_MS
     ]
     words = ", ".join(f"{sync_ms:.1f} ms on {machine}" for machine, sync_ms in times.items())
-    return checked("storage", f"mean time until a write is durable: {words}", problems)
+    parts = [f"mean time until a write is durable: {words}"] if times else []
+    if unknown and measured.has_only_nodes:
+        parts.append(f"no member of the database reports about its disk on {names_in_words(unknown)}")
+    return checked("storage", "; ".join(parts), problems)
