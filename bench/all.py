@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Final
 
 import comparison
+import curves
 from comparison import Run
 from figures import LEFT_OUT, MISSED, REPORT, Figure
 from quorate.model.base import Damaged, decode
@@ -36,6 +37,9 @@ LINES_SHOWN: Final = 10
 """How many of its last lines are shown if a benchmark fails."""
 BUSY: Final = 0.25
 """From this load for each processor on, figures are not reliable."""
+DISTURBED_PERCENT: Final = 5.0
+"""The figures of a benchmark are not kept if the host has stolen more of its processor time."""
+PROCESSOR_TIMES: Final = Path("/proc/stat")
 BOTH: Final = ("default", "fast")
 
 
@@ -47,12 +51,15 @@ class Benchmark:
     limit_min: float = 10.0
     profiles: tuple[str, ...] = ()
     quick: str = ""
+    curve: tuple[str, ...] = ()
+    """The options of further runs, which give the points of a curve. The short version leaves them out."""
 
     def commands(self, *, quick: bool) -> Iterator[str]:
         """Return the name with its options, once for each profile."""
         for profile in self.profiles or ("",):
             words = (self.name, f"--profile {profile}" if profile else "", self.quick if quick else "")
             yield " ".join(word for word in words if word)
+        yield from (f"{self.name} {options}" for options in self.curve if not quick)
 
 
 BENCHMARKS: Final = (
@@ -69,8 +76,9 @@ BENCHMARKS: Final = (
     Benchmark("validate"),
     Benchmark("writes", profiles=("default",)),
     Benchmark("idle", 15, BOTH, "--seconds 10"),
+    Benchmark("sizes", 40, quick="--nodes 4,12 --runs 3 --seconds 10"),
     Benchmark("cold_start", 15, BOTH, "--runs 1"),
-    Benchmark("many_groups", 15, ("fast",)),
+    Benchmark("many_groups", 15, ("fast",), curve=tuple(f"--profile default --groups {n}" for n in (10, 100, 1000))),
     Benchmark("programs", profiles=("fast",), quick="--programs 50"),
     Benchmark("disks_and_addresses", quick="--addresses 50 --runs 1"),
     Benchmark("outages", 30, BOTH, "--runs 3"),
@@ -97,6 +105,7 @@ def main() -> int:
     chosen = [one for one in BENCHMARKS if one.name in options.benchmarks or not options.benchmarks]
     commands = {command: one.limit_min for one in chosen for command in one.commands(quick=options.quick)}
     figures, failures, left_out = dict[str, list[Figure]](), dict[str, str](), dict[str, str]()
+    stolen = dict[str, float]()
     try:
         kept = comparison.read(RESULTS)
     except Damaged as damage:
@@ -112,7 +121,7 @@ def main() -> int:
         signal.signal(ending, interrupt_once)
     for number, (command, limit_min) in enumerate(commands.items(), 1):
         print(f"{number:>2}/{len(commands)}  {command} (at most {limit_min:g} min) ...", end=" ", flush=True)
-        began_s = time.monotonic()
+        began_s, times = time.monotonic(), PROCESSOR_TIMES.read_text()
         try:
             name, *words = command.split()
             figures[command], problem = run(FOLDER / f"{name}.py", words, 60 * limit_min)
@@ -120,22 +129,35 @@ def main() -> int:
             failures[command] = "interrupted; the benchmarks after it did not run"
             print("interrupted")
             break
+        stolen[command] = stolen_percent(times, PROCESSOR_TIMES.read_text())
         if problem.startswith(LEFT_OUT):
             left_out[command] = problem.removeprefix(LEFT_OUT)
             print(problem, flush=True)
             continue
-        print(f"{'FAILED after ' if problem else ''}{time.monotonic() - began_s:.0f} s", flush=True)
+        took = f"{time.monotonic() - began_s:.0f} s, {stolen[command]:.1f} % stolen"
+        print(f"{'FAILED after ' if problem else ''}{took}", flush=True)
+        if options.keep and stolen[command] > DISTURBED_PERCENT:
+            problem = problem or "not kept, because the host has stolen processor time; run this benchmark again"
         if problem:
             failures[command] = problem.splitlines()[0]
             print(problem, flush=True)
     machine = this_machine()
     compared = [comparison.compare(one, command, machine, kept) for command in figures for one in figures[command]]
     print("", *plain_lines(comparison.page(compared, failures, left_out)), sep="\n")
-    if options.keep and not any(figures.values()):
-        print("\nnothing was kept, because nothing was measured")
+    new = run_to_keep(machine, figures, stolen)
+    if options.keep and not new.figures:
+        print("\nnothing was kept, because nothing was measured without a disturbance")
     elif options.keep:
-        print(f"\nkept in {comparison.write(RESULTS, run_to_keep(machine, figures))}")
+        print(f"\nkept in {comparison.write(RESULTS, new)}")
+        curves.PICTURE.write_text(curves.picture(comparison.read(RESULTS)))
     return int(bool(failures) or any(one.is_clearly_worse for one in compared))
+
+
+def stolen_percent(before: str, after: str) -> float:
+    """Return the stolen part of the processor time that was wanted between two contents of /proc/stat (man 5 proc)."""
+    ticks = (int(last) - int(first) for first, last in zip(before.split()[1:9], after.split()[1:9], strict=True))
+    user, nice, system, _, _, interrupts, soft_interrupts, stolen = ticks
+    return round(100 * stolen / max(1, user + nice + system + interrupts + soft_interrupts + stolen), 1)
 
 
 def interrupt_once(*_: object) -> None:
@@ -207,8 +229,8 @@ def this_machine() -> str:
     return f"{os.cpu_count()} processors, {platform.system()} {platform.release()}"
 
 
-def run_to_keep(machine: str, figures: dict[str, list[Figure]]) -> Run:
-    """Return the run as it is written to a file. Its figures are rounded to four digits."""
+def run_to_keep(machine: str, figures: dict[str, list[Figure]], stolen: dict[str, float]) -> Run:
+    """Return the run as it is written to a file: without disturbed benchmarks, and rounded to four digits."""
     words = ("git", "-C", str(FOLDER), "describe", "--always", "--dirty")
     commit = subprocess.run(words, capture_output=True, text=True, check=False).stdout.strip()
     return Run(
@@ -218,8 +240,9 @@ def run_to_keep(machine: str, figures: dict[str, list[Figure]]) -> Run:
         figures={
             command: {comparison.key_of(one): float(f"{one.value:.4g}") for one in found}
             for command, found in figures.items()
-            if found
+            if found and stolen[command] <= DISTURBED_PERCENT
         },
+        stolen_percent=stolen,
     )
 
 

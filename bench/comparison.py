@@ -26,6 +26,8 @@ class Run(Value, frozen=True, kw_only=True):
     commit: str
     machine: str
     figures: dict[str, dict[str, float]]
+    stolen_percent: dict[str, float] = {}
+    """For each command: how much of the processor time that it wanted went to other guests of the host."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,6 +37,11 @@ def resident_mb(pid: int) -> float:
     return 0.0
 
 
+def proportional_mib(pid: int) -> float:
+    """Return the memory of a process in MiB, with its share of the pages that other processes use, too (PSS)."""
+    return int(Path(f"/proc/{pid}/smaps_rollup").read_text().partition("\nPss:")[2].split()[0]) / 1024
+
+
 def cpu_s(pid: int) -> float:
     """Return the user and system time of a process so far, in seconds."""
     fields = stat_fields(pid)
@@ -82,6 +87,7 @@ def main() -> None:
             name = f"{node} ({what}) [{profile}]"
             report(f"{name}: processor time", percent[node], "% of a core", PROCESSOR_PERCENT[profile])
             report(f"{name}: resident memory", sum(map(resident_mb, pids)), "MB", 180)
+            report(f"{name}: memory (PSS)", sum(map(proportional_mib, pids)), "MiB", 110)
             report(f"{name}: resident memory of the sentinel", sum(map(resident_mb, sentinel)), "MB", 20)
         if not options.groups:
             return

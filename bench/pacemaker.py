@@ -158,6 +158,7 @@ class Pacemaker:
         pids = [pid for pid in pids if Path(f"/proc/{pid}/comm").read_text().startswith(("corosync", "pacemaker"))]
         report("node3 (idle) [Pacemaker]: processor time", idle.processor_percent(pids, seconds), "% of a core")
         report("node3 (idle) [Pacemaker]: resident memory", sum(map(idle.resident_mb, pids)), "MB")
+        report("node3 (idle) [Pacemaker]: memory (PSS)", sum(map(idle.proportional_mib, pids)), "MiB")
 
     def measure_writes(self, count: int) -> None:
         """Report how long a change of the group's description takes."""

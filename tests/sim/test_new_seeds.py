@@ -8,7 +8,14 @@ from typing import Final
 import pytest
 from in_soak import SEED, first
 from simulator import light_witness
-from simulator.random_cluster import draw, draw_with_silences, draw_with_storage, draw_with_upgrades, draw_with_witness
+from simulator.random_cluster import (
+    draw,
+    draw_with_few_voters,
+    draw_with_silences,
+    draw_with_storage,
+    draw_with_upgrades,
+    draw_with_witness,
+)
 from simulator.replication import database
 from simulator.run import run
 
@@ -19,6 +26,7 @@ pytestmark = pytest.mark.no_cover
 SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
     "cluster": (lambda seed: run(draw(seed)).problem, 160),
     "silences": (lambda seed: run(draw_with_silences(seed)).problem, 90),
+    "few_voters": (lambda seed: run(draw_with_few_voters(seed)).problem, 40),
     "wall_clocks": (lambda seed: run(replace(draw(seed), wall_step_s=7200.0)).problem, 20),
     "quorum_storage": (lambda seed: run(draw_with_storage(seed)).problem, 60),
     "witness_host": (lambda seed: run(draw_with_witness(seed)).problem, 30),

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab import backends, commands, failover_phases, outages
 from quorate.lab.backends import error_text
 from quorate.lab.cluster import Lab
@@ -107,8 +108,8 @@ class Scenario:
 
     @property
     def voters(self) -> int:
-        """Return the number of voters in a healthy cluster: all nodes, and the quorum resource if there is one."""
-        return len(self.lab.plan.node_machines) + (1 if self.lab.plan.quorum == "directory" else 0)
+        """Return the number of voters in a healthy cluster: the nodes and the quorum resource, but at most seven."""
+        return min(MAX_VOTERS, len(self.lab.plan.node_machines) + (self.lab.plan.quorum == "directory"))
 
     def all_vote(self, count: int) -> bool:
         """Return True if exactly `count` voters are up, and no node waits to be admitted."""

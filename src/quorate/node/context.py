@@ -194,6 +194,22 @@ class NodeContext:
         """Wait until the service has finished its next step."""
         await self._stepped.wait()
 
+    async def give_way(self) -> None:
+        """Wait while the database is needed for leases or a takeover. Call this before work that is not urgent.
+
+        The wait ends after twice the takeover bound, because a node can stay suspected until a person acts.
+        """
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(2 * self.timings.takeover_bound_s):
+                while self._are_leases_at_risk():
+                    await self.stepped()
+
+    def _are_leases_at_risk(self) -> bool:
+        report = self.report
+        if report is not None and (report.silent or report.suspended is not None):
+            return True
+        return any(known.record.suspicion is not None for known in self.view.authority.up().values())
+
     async def rest(self, interval_s: float) -> None:
         """Wait before the next regular check of a task: at least `interval_s`, and until the service takes a step.
 

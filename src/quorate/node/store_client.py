@@ -185,16 +185,17 @@ async def _commit(store: Store, request: CommitRequest, limit_s: float) -> Commi
     return committed
 
 
-async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings: Timings) -> Outcome:
+async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings: Timings, patience: int = 1) -> Outcome:
     """Send a request of the service to the database, and return its outcome.
 
-    If the request fails at once, the function returns after a short pause.
+    If the request fails at once, the function returns after a short pause. `patience` is the factor for the time
+    limit of a transaction, and for the pauses between its copies.
     """
     sent_at = boot_time_s()  # a renewed lease counts from the time before its request was sent (rule 1)
     try:
         if isinstance(request, ReadRequest):
             return await _read(store, request, timings.store_read_limit_s)
-        limit_s = timings.store_commit_limit_s + EXTRA_WRITE_S * (len(request.writes) - 1)
+        limit_s = patience * timings.store_commit_limit_s + EXTRA_WRITE_S * (len(request.writes) - 1)
         return Answered(sent_at, await _commit(store, request, limit_s))
     except OutcomeUnknown:
         return Unknown() if isinstance(request, CommitRequest) else NotExecuted()

@@ -63,6 +63,8 @@ class Frame:
     """True if this heartbeat also acknowledges the heartbeat that its envelope echoes (decision 0199)."""
     can_wait: bool = False
     """True if the receiver need not acknowledge this heartbeat at once. Its own next heartbeat may do that."""
+    rests: bool = False
+    """True if the sender expects no heartbeats of the receiver until it asks again (decision 0268)."""
 
 
 class BadDatagram(Exception):
@@ -76,7 +78,8 @@ def seal(frame: Frame, key: bytes, size: int = 0) -> bytes:
         f"[{envelope.session},{envelope.to_session},{envelope.counter},{envelope.echo_sent_at!r},"
         f"{envelope.echo_held_us},{_flags(frame)},"
     )
-    data = head.encode() + _written(frame.message, frame.seen_log, int(frame.acknowledges) | int(frame.can_wait) << 1)
+    bits = int(frame.acknowledges) | int(frame.can_wait) << 1 | int(frame.rests) << 3
+    data = head.encode() + _written(frame.message, frame.seen_log, bits)
     if frame.large:
         data = data.ljust(size - len(VERSION) - MAC_BYTES)
     return VERSION + _mac(data, key) + data
@@ -163,12 +166,13 @@ def _frame(data: bytes) -> Frame:
         refused=bool(path & 8),
         acknowledges=bool(bits & 1),
         can_wait=bool(bits & 2),
+        rests=bool(bits & 8),
     )
 
 
 @lru_cache(maxsize=KEPT_MESSAGES)
 def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
-    """Return what `_written` has written: the message, the log position that the sender has seen, and two bits."""
+    """Return what `_written` has written: the message, the log position that the sender has seen, and the bits."""
     seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads(b"[" + end)
     _check_whole(node, epoch)
     sender = Peer(node, _text(incarnation))
@@ -198,7 +202,7 @@ def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
         log_led=bool(flags & 8),
         suspended=bool(flags & 64),
     )
-    return heartbeat, _log(seen_log), flags >> 4 & 3
+    return heartbeat, _log(seen_log), flags >> 4
 
 
 def _check_whole(*values: object) -> None:

@@ -239,7 +239,8 @@ def _unsettled(raw: list[dict[str, Any]]) -> tuple[Unsettled, ...]:
 
 
 def _order(raw: dict[str, Any]) -> Order:
-    lists = {name: _peers(raw[name]) for name in ("acknowledge", "admitting", "required", "watched", "members")}
+    names = ("acknowledge", "admitting", "required", "watched", "members", "may_rest")
+    lists = {name: _peers(raw[name]) for name in names}
     times = None if raw["lease_times"] is None else LeaseTimes(*map(float, raw["lease_times"]))
     return Order(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
 

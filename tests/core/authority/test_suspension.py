@@ -109,6 +109,7 @@ class Observer:
         )
         silent, until = tuple(one.peer for one in heard if one.silent), now + L if has_lease else lapsed_at
         report = replace(REPORT, now=now, lease_until=until, lapsed_at=lapsed_at, heard=heard, silent=silent)
+        report = replace(report, acting=has_lease)
         return {peer.node for peer in self.patience.silent(StepContext(1, DEFAULT, now, self.view, report, "1.a"))}
 
     def after_silence(self, lapsed_at: float, back_at: float) -> set[int]:
@@ -140,3 +141,11 @@ def test_node_that_is_heard_but_stays_suspended_counts_as_silent() -> None:
     one = Observer()
     assert one.silent(10.0, n2="suspended") == set()
     assert one.silent(10.01 + 2 * DEFAULT.suspicion_s, n2="suspended") == {2}
+
+
+def test_suspended_node_gets_its_time_only_when_the_coordinator_can_acknowledge_it() -> None:
+    """A new coordinator suspected all nodes that had waited for it, and so kept their leases from them."""
+    one = Observer()
+    for now in (10.0, 12.0):
+        one.silent(now, has_lease=False, n2="suspended")
+    assert one.silent(12.1, n2="suspended") == set()

@@ -123,10 +123,10 @@ def test_paths_need_no_check_only_while_no_heartbeat_is_late_on_any_path() -> No
     paths = made()
     for node, network in ((2, "a"), (2, "b")):
         paths.heard(node, network, 7, 1, 5.0)
-    assert not paths.all_work(5.0), "node 3 was never heard"
+    assert paths.is_any_late(5.0), "node 3 was never heard"
     paths.heard(3, "a", 7, 1, 5.1)
-    assert paths.all_work(5.0 + BEAT)
-    assert not paths.all_work(5.0 + S / 2 + 0.001), "from now on, a route can move to another network"
+    assert not paths.is_any_late(5.0 + BEAT)
+    assert paths.is_any_late(5.0 + S / 2 + 0.001), "from now on, a route can move to another network"
 
 
 def test_only_a_path_that_was_lost_before_counts_as_healed() -> None:

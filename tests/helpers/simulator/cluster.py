@@ -54,6 +54,7 @@ class SimCluster:
             options.timings,
             self.chance,
             quorum_at,
+            voters=options.voters,
             witness=options.storage == "witness",
             route=lambda one, other: self.nodes[one].sentinel.routes.chosen.get(other, ""),
             member_runs=lambda node: self.nodes[node].disk.runs,
@@ -105,7 +106,7 @@ class SimCluster:
                 on_kill=self._killed,
                 on_end_all=self.ends,
             )
-            disks[n] = self.nodes[n].disk
+        disks.update({n: self.nodes[n].disk for n in self.media.voters})
         self._prepare()
 
     @property
@@ -142,7 +143,8 @@ class SimCluster:
         for network in self.options.networks:
             writes.append(Put(keys.SPEC_NETWORK + network, encode(NetworkSpec(id=network, name=network, prefixes=()))))
         for n in self.nodes:
-            writes.append(Put(f"{keys.SPEC_NODE}{n}", encode(NodeSpec(node=n, name=f"node{n}"))))
+            listed = NodeSpec(node=n, name=f"node{n}", votes=int(n in self.media.voters))
+            writes.append(Put(f"{keys.SPEC_NODE}{n}", encode(listed)))
         if self.options.kept_apart:
             self.checker.rivals = frozenset({"g1", "g2"})
         for g in range(1, self.options.groups + 1):
@@ -325,7 +327,7 @@ class SimCluster:
     def stuck(self) -> list[str]:
         """Return what has not recovered after the last fault, as sentences."""
         live = [node for node in self.nodes.values() if node.powered]
-        if len(live) < len(self.nodes) // 2 + 1:
+        if 2 * sum(node.number in self.media.voters for node in live) <= len(self.media.voters):
             return []
         alone = len(live) == 1  # on one node, one of two groups that must not run together has to wait
         found = [

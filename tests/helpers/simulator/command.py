@@ -18,7 +18,7 @@ from quorate.cli.session import refuse_options
 from quorate.cli.terminal import say, say_json, say_progress
 from quorate.model.shown_text import counted
 from simulator.broken_rules.rules import BrokenRule
-from simulator.random_cluster import draw, draw_with_silences, draw_with_storage
+from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
 from simulator.run import Result, replay_command, run
 
 MIN_BRANCH_USES = 100
@@ -69,7 +69,12 @@ BRANCHES = (
 """The rules, and the branches of rules 4, 8, 11, 12 and 13, that the seeds must exercise."""
 
 
-KINDS: Final = {"cluster": draw, "storage": draw_with_storage, "silences": draw_with_silences}
+KINDS: Final = {
+    "cluster": draw,
+    "storage": draw_with_storage,
+    "silences": draw_with_silences,
+    "few-voters": draw_with_few_voters,
+}
 
 
 def _run_seed(job: tuple[int, str, str]) -> Result:
@@ -98,6 +103,7 @@ def _run_seed(job: tuple[int, str, str]) -> Result:
 @click.option(
     "--silences", "kind", flag_value="silences", help="Only silences of all networks, and changes of timings."
 )
+@click.option("--few-voters", "kind", flag_value="few-voters", help="Only three of four to seven nodes vote.")
 @click.option(
     "--broken-rule",
     type=click.Choice([rule.name for rule in BrokenRule]),

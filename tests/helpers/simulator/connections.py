@@ -27,6 +27,7 @@ class Media:
         chance: random.Random,
         quorum_at: Callable[[], int] | None = None,
         *,
+        voters: int,
         witness: bool = False,
         route: Callable[[int, int], str] = lambda _one, _other: "",
         member_runs: Callable[[int], bool] = lambda _node: True,
@@ -54,7 +55,7 @@ class Media:
         self.witness_cut: set[int] = set()
         self.unplugged: set[int] = set()
         """Nodes that have no link on any network."""
-        self.nodes = nodes
+        self.nodes, self.voters = nodes, nodes[:voters]
         self._quorum_at = quorum_at
         self.networks = networks
         self.alive: set[int] = set()
@@ -163,7 +164,7 @@ class Media:
     def _majority(self, node: int, now: float) -> bool:
         reached = sum(self._members_at(other, now) for other in self.nodes if self.connected(node, other))
         reached += int(self._witness and self._reaches_witness(node))
-        voters = len(self.nodes) + int(self._quorum_at is not None or self._witness)
+        voters = len(self.voters) + int(self._quorum_at is not None or self._witness)
         return reached >= voters // 2 + 1
 
     def _reaches_witness(self, node: int) -> bool:

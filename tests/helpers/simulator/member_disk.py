@@ -70,6 +70,8 @@ class MemberDisk:
             known = self._seen.get(one.peer.node)
             if one.log is not None and one.log_in_use and not (known and one.log.is_older_than(known)):
                 self._seen[one.peer.node] = one.log
+        if machine.number not in self._disks:
+            return
         self._asked_at = now if self._asked_at is None else self._asked_at
         self._decide(own, report, now - self._asked_at)
         self._on_log(own, self.runs, self.runs and bool(self._media.leader))

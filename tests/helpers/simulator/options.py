@@ -11,6 +11,7 @@ from typing import Literal
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.timings import DEFAULT, LeaseTimes, Pace, Timings
 from quorate.core.quorum.member_age import ANSWER_LIMIT_S
+from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
 from quorate.model.nodes import ProfileName
 from quorate.model.resources.proofs import ProofLevel
@@ -101,6 +102,8 @@ class Options(LocalValue):
 
     seed: int
     nodes: int = 3
+    voters: int = MAX_VOTERS
+    """The nodes with higher numbers have no member of the database."""
     groups: int = 3
     copies: tuple[tuple[float, int], ...] = ()
     """From which time one more group, g9, has how many copies. Empty: there is no such group."""

@@ -170,6 +170,13 @@ def draw_with_witness(seed: int) -> Options:
     return replace(draw_with_storage(seed), storage="witness")
 
 
+def draw_with_few_voters(seed: int, *, broken_rule: BrokenRule | None = None) -> Options:
+    """Draw a cluster of four to seven nodes of which only three vote, so that some pairs let their heartbeats rest."""
+    options = draw(seed, broken_rule=broken_rule, nodes=4 + seed % 4)
+    # With two older disks among three voters, a person must decide.
+    return replace(options, voters=3, faults=tuple(one for one in options.faults if one.kind != "put_disk_back"))
+
+
 def draw_with_upgrades(seed: int) -> Options:
     """Draw the same cluster as `draw`, whose nodes also replace their programs, one after the other.
 

@@ -39,6 +39,7 @@ from simulator.fault_effects import Troubles
 from simulator.machine import Machine
 from simulator.member_disk import MemberDisk
 from simulator.options import Options
+from simulator.processor import Processor
 from simulator.resource_host import Inventory, SimHost, State
 from simulator.store import SimStore
 
@@ -70,6 +71,8 @@ class SimService:
         self.loop: ServiceDecisions | None = None
         self.generation = 0
         self.watched_revision = 0
+        self.processor = Processor(machine.timeline, 0.0)
+        """Each step is a piece of work. Stories set its cost."""
         self._machine = machine
         self._options = options
         self._troubles = troubles
@@ -199,6 +202,12 @@ class SimService:
 
     def step(self) -> None:
         """Let the service run a step, carry out the outputs of this step, and set the service's timer."""
+        if wait_s := self.processor.add_work():
+            self._machine.after(wait_s, self._step)
+        else:
+            self._step()
+
+    def _step(self) -> None:
         machine, loop = self._machine, self.loop
         if loop is None or not machine.running("service"):
             return
@@ -210,8 +219,8 @@ class SimService:
             match output:
                 case Order() | Renewal() | SuspendLimits():
                     self._channel.send(output)
-                case StoreRequest(id=number, request=request):
-                    self._store_request(number, request)
+                case StoreRequest(id=number, request=request, patience=patience):
+                    self._store_request(number, request, patience)
                 case HostCommand(group=group, command=command):
                     self._host.send(group, command)
                 case Note(rule=rule, branch=branch):
@@ -260,7 +269,7 @@ class SimService:
 
     # ---------------------------------------------------------------- database
 
-    def _store_request(self, number: int, request: Request) -> None:
+    def _store_request(self, number: int, request: Request, patience: int) -> None:
         machine, generation, sent = self._machine, self.generation, self._machine.clock()
 
         def take(outcome: Outcome) -> None:
@@ -278,7 +287,7 @@ class SimService:
             machine.when_running("service", lambda: take(outcome))
 
         if isinstance(request, CommitRequest):
-            self._store.commit(machine.number, request.guards, request.writes, made)
+            self._store.commit(machine.number, request.guards, request.writes, made, patience)
         else:
             self._store.read(machine.number, request.keys, made)
 

@@ -6,6 +6,7 @@ The data of the database are in `twins.store_engine`. `media` decides which node
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from itertools import accumulate
 from typing import Protocol
 
 from twins.store_engine import MemoryEngine
@@ -15,11 +16,13 @@ from quorate.model.base import decode
 from quorate.model.membership import MemberRecord
 from quorate.model.records import Committed, Guard, Put, Snapshot, Write
 from quorate.model.resources.workload import GroupIntent
+from quorate.node.store_client import COPY_AFTER, MAX_READ_ATTEMPTS
 from simulator.checkers import Checker
 from simulator.connections import Media
 from simulator.fault_effects import Troubles
 from simulator.machine import Machine
 from simulator.options import Chaos, Options
+from simulator.processor import Processor
 from simulator.timeline import Timeline
 
 REFUSAL_PAUSE_S = 0.02
@@ -67,6 +70,8 @@ class SimStore:
         "slow", it is executed at once, but answered only when the caller's time limit ends. With an empty text, the
         transaction is executed as usual.
         """
+        self.processor = Processor(timeline, 0.0)
+        """Each request is a piece of work. Stories set its cost."""
         self._timeline = timeline
         self._options = options
         self._chaos = chaos
@@ -97,14 +102,32 @@ class SimStore:
             if self.read_script is not None:
                 self.read_script(node)
 
-        self._later(node, self._delay(), execute)
+        wait_s = self._queue(node, [limit_s] * (MAX_READ_ATTEMPTS - 1))
+        if wait_s > MAX_READ_ATTEMPTS * limit_s:
+            self._fail(node, MAX_READ_ATTEMPTS * limit_s, made, sure=True)
+        else:
+            self._later(node, wait_s + self._delay(), execute)
 
-    def commit(self, node: int, guards: Sequence[Guard], writes: Sequence[Write], made: Made) -> None:
+    def _queue(self, node: int, pauses_s: Sequence[float]) -> float:
+        """Return how long a request waits for the processor. After each pause, its sender sends a copy."""
+        wait_s = self.processor.add_work()
+
+        def copy() -> None:
+            self.processor.add_work()
+
+        for after_s in accumulate(pauses_s):
+            if after_s < wait_s:
+                self._later(node, after_s, copy)
+        return wait_s
+
+    def commit(
+        self, node: int, guards: Sequence[Guard], writes: Sequence[Write], made: Made, patience: int = 1
+    ) -> None:
         """Send a transaction to the database.
 
         The answer may be lost, and the transaction may be executed after its caller gave up (rule 8).
         """
-        limit_s = self._options.timings.store_commit_limit_s
+        limit_s = patience * self._options.timings.store_commit_limit_s
         late = self._timeline.chance.random() < self._chaos().executed_late
         fate = self.commit_script(node, writes) if self.commit_script is not None else ""
         if fate == "never":
@@ -125,12 +148,19 @@ class SimStore:
             else:
                 self._answer(node, result, made, limit_s)
 
+        def execute_unheard() -> None:
+            if self.reached_by(node):
+                self.execute(guards, writes)
+
         if late or fate == "late":
             self._timeline.counts[(8, "executed late")] += 1
             self._execute_late(guards, writes, surely=fate == "late")
             self._fail(node, limit_s, made)
+        elif (wait_s := self._queue(node, [part * limit_s for part in COPY_AFTER if writes])) > limit_s:
+            self._timeline.at(self._timeline.now + wait_s, execute_unheard)
+            self._fail(node, limit_s, made)
         else:
-            self._later(node, self._delay(), execute)
+            self._later(node, wait_s + self._delay(), execute)
 
     def _refusal_delay(self, limit_s: float) -> float:
         """Return the time in seconds until a request to the database fails.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from all import BENCHMARKS, FOLDER, run
+from all import BENCHMARKS, FOLDER, run, run_to_keep, stolen_percent
 from comparison import Comparison, Run, compare, page, read, write
 from figures import LEFT_OUT, Figure
 from quorate.output.render import plain_lines
@@ -115,6 +115,16 @@ def test_benchmark_of_a_program_that_is_not_installed_is_left_out(tmp_path: Path
     assert found.startswith(LEFT_OUT)
     assert f"apt-get install {name}" in found
     assert plain_lines(page([], {}, {name: "why"}))[-2:] == ["Benchmarks that were left out", f"  - {name}: why"]
+
+
+def test_benchmark_is_not_kept_if_the_host_has_stolen_its_processor_time() -> None:
+    before = "cpu  100 0 50 9000 7 0 3 20 0 0\ncpu0 1 2 3"
+    stolen = {
+        "calm": stolen_percent(before, "cpu  190 0 59 9900 7 0 3 21 0 0"),
+        "disturbed": stolen_percent(before, "cpu  170 0 60 99000 7 0 3 40 0 0"),
+    }
+    made = run_to_keep("here", {"calm": [MOVE], "disturbed": [MOVE]}, stolen)
+    assert (list(made.figures), made.stolen_percent) == (["calm"], {"calm": 1.0, "disturbed": 20.0})
 
 
 def test_every_benchmark_is_run() -> None:

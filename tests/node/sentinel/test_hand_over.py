@@ -119,7 +119,7 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     assert following.take() == [], "nothing is answered twice"
     assert following.lease.lease_until == loop.lease.lease_until == 101.5
     assert following.lease.acting(100.3)
-    assert following.links.heard_nodes(100.3) == {2}
+    assert [peer.node for peer in following.links.heard(100.3)] == [2]
     following.tick(100.4)
     (sent,) = (one for one in following.take() if isinstance(one, Send))
     before = new_loop(7)

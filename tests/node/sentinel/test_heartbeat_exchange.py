@@ -26,6 +26,7 @@ class Exchange:
     timings: Timings
     carries: Callable[[Frame, int, float], Frame | None] = lambda frame, to, now: frame
     """Returns the frame that reaches a node; None if the datagram is lost on the way."""
+    loses: Callable[[int, Send], bool] = lambda sender, output: False
     now: float = 100.0
     loops: dict[int, SentinelLoop] = field(default_factory=dict)
     sent: list[tuple[float, int, Frame]] = field(default_factory=list)
@@ -74,7 +75,7 @@ class Exchange:
                     if isinstance(output, Send):
                         self.sent.append((self.now, node, output.frame))
                         frame = self.carries(output.frame, output.node, self.now)
-                        if frame is not None:
+                        if frame is not None and not self.loses(node, output):
                             data = seal(frame, KEY, 1400)
                             arrivals.append((self.now + DELAY_S, output.node, output.network, unseal(data, KEY)))
             following = min([at for at, *_ in arrivals] + [loop.deadline() for loop in self.loops.values()])
@@ -178,3 +179,67 @@ def test_acknowledgement_in_a_heartbeat_does_not_count_for_a_newer_incarnation()
     loop.receive("a", again, exchange.now + 0.001)
     assert loop.exchange.sessions.current(1) == 1
     assert loop.lease.lease_until == 0.0
+
+
+def resting(*nodes: int) -> Exchange:
+    """Return an exchange in which these nodes let their peers rest. Further nodes are off, and make the rests long."""
+    exchange = Exchange(PROFILES["default"])
+    for node in nodes:
+        loop = exchange.loops[node]
+        loop.learn({**loop.peers, **dict.fromkeys(range(4, 22), ())}, exchange.now)
+        loop.order(replace(loop.lease.order, watched=(PEERS[1],), may_rest=loop.lease.order.members), exchange.now)
+    exchange.run(10)
+    return exchange
+
+
+def lost_paths(exchange: Exchange, node: int) -> frozenset[tuple[int, str]]:
+    paths = exchange.loops[node].exchange.paths
+    paths.check_time(exchange.now)
+    return paths.lost()
+
+
+@pytest.mark.parametrize(("nodes", "rounds"), [((2, 3), range(2, 6)), ((2,), range(39, 42))])
+def test_pair_rests_only_if_both_nodes_want_that_and_always_counts_as_heard(
+    nodes: tuple[int, ...], rounds: range
+) -> None:
+    exchange, sent = resting(*nodes), 0
+    for _ in range(40):
+        exchange.run(1)
+        sent += sum(node == 2 and one.envelope.to_session == 3 and not one.large for _, node, one in exchange.sent)
+        assert exchange.least_left_s > exchange.timings.renew_margin_s
+        for node, loop in exchange.loops.items():
+            assert (len(loop.links.heard(exchange.now)), lost_paths(exchange, node)) == (2, frozenset())
+    assert sent // len(NETWORKS) in rounds
+    assert not any(path.missing for path in exchange.loops[2].exchange.paths.states(exchange.now))
+
+
+@pytest.mark.parametrize(
+    ("senders", "receivers", "networks", "intervals"),
+    [((3,), (1, 2), "ab", 8), ((1, 3), (2,), "a", 7), ((3,), (2,), "a", 24), ((3,), (2,), "ab", 24)],
+    ids=["node", "own interface", "one path of the pair", "all paths of the pair"],
+)
+def test_loss_of_a_resting_path_is_noticed_and_sooner_if_the_coordinator_is_affected(
+    senders: tuple[int, ...], receivers: tuple[int, ...], networks: str, intervals: int
+) -> None:
+    exchange = resting(2, 3)
+    exchange.loses = lambda sender, one: sender in senders and one.node in receivers and one.network in networks
+
+    exchange.run(intervals)
+
+    assert lost_paths(exchange, 2) == set(itertools.product(senders, networks))
+    assert set(exchange.loops[2].networks_to(3, exchange.now)[0]) == set(NETWORKS) - set(networks)
+    exchange.loses = lambda sender, one: False
+    exchange.run(2)
+    assert lost_paths(exchange, 2) == set()
+
+
+def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_new_order() -> None:
+    exchange = resting(2, 3)
+    loop = exchange.loops[2]
+    assert 3 in loop.resting
+
+    loop.order(replace(loop.lease.order, epoch=2, coordinator=2, watched=(PEERS[3],)), exchange.now)
+
+    for _ in range(8):
+        exchange.run(1)
+        assert loop.links.silent(exchange.now + exchange.timings.heartbeat_s) == ()

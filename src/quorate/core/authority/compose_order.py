@@ -14,6 +14,7 @@ from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.messages import Order, Peer, Unsettled
 from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
 from quorate.model.base import MutableState
+from quorate.model.quorum.configuration import QUORUM_VOTER
 
 
 class Duties(MutableState):
@@ -70,7 +71,16 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
         release_role=coordinator == context.node and (leaving or duties.handover.resigned_epoch == epoch),
         end_all=leaving or _must_end(context),
         lease_times=context.timings.lease_times,
+        may_rest=_may_rest(context, others) if up else (),
     )
+
+
+def _may_rest(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
+    """Return the peers to which no connection between two members of the database leads."""
+    voters = context.view.voters | context.view.pending_voters
+    if QUORUM_VOTER in voters:  # any node may have to run this member
+        return ()
+    return tuple(peer for peer in others if not (context.node in voters and peer.node in voters))
 
 
 def _must_end(context: StepContext) -> bool:

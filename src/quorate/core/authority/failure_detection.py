@@ -35,6 +35,21 @@ because it may have died. The peer may even have been dead when it seemed to cle
 executed late (simulation seed 376). So the time is not longer than `connectivity` needs.
 """
 
+FIRST_CANDIDATES = 2
+"""So many nodes act at once against a silent coordinator. One would do, but it can have a fault, too."""
+
+
+def turn_s(context: StepContext, coordinator: int) -> float:
+    """Return how long this node leaves the writes about a silent coordinator to others (decision 0269).
+
+    Only one of these writes can succeed, and each of them costs time when the database has least of it.
+    """
+    heard = {one.peer.node for one in context.report.heard if one.up and not one.silent} - {coordinator}
+    if (paces := context.paces) is not None:  # nodes at other sites may notice the silence later
+        heard = {node for node in heard if paces.of(node) == paces.base}
+    candidates = sorted({context.node, *heard}, key=lambda node: (node not in context.view.voters, node))
+    return max(0, candidates.index(context.node) + 1 - FIRST_CANDIDATES) * context.timings.suspicion_s
+
 
 class Suspicion(MutableState):
     """Tracks one suspected peer, from the first silence until the peer is declared down."""
@@ -44,6 +59,7 @@ class Suspicion(MutableState):
     """True if the peer must leave the cluster even if it is alive."""
     silent_since: float | None = None
     """When the peer gave its last known sign of life; None if the peer is not suspected because of silence."""
+    began_at: float = 0.0
     order_serial: int = 0
     """Serial of the service's first order that forbids the sentinel to acknowledge the peer."""
     written_revision: int = 0
@@ -121,7 +137,7 @@ class Suspicions:
             heard = context.heard(peer)
             silent = not must_leave and (heard is None or heard.silent)
             last_at = context.now - context.suspicion_s(peer.node) if heard is None else heard.at
-            self.by_peer[peer] = Suspicion(peer, must_leave, last_at if silent else None)
+            self.by_peer[peer] = Suspicion(peer, must_leave, last_at if silent else None, context.now)
         elif must_leave:
             suspicion.must_leave = True
 
@@ -200,7 +216,11 @@ class Suspicions:
                     return
             suspicion.written_revision, suspicion.wait_began_at = 0, 0.0
         if not suspicion.written_revision:
-            self._record(suspicion, known, context)
+            turn_at = suspicion.began_at + (turn_s(context, peer.node) if takeover else 0.0)
+            if context.now < turn_at:
+                context.due(turn_at)
+            else:
+                self._record(suspicion, known, context)
             return
         due = suspicion.wait_began_at + context.wait_s(known.record)
         if context.now < due:

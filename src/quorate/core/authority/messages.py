@@ -74,6 +74,8 @@ class Order:
     10)."""
     lease_times: LeaseTimes | None = None
     """The times that the member record of this incarnation allows (rule 17); None before the first join."""
+    may_rest: tuple[Peer, ...] = ()
+    """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator (decision 0268)."""
 
 
 class GroupLimit(NamedTuple):

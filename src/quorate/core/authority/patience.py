@@ -44,6 +44,9 @@ class Patience:
         report, now = context.report, context.now
         self._follow_own_lapse(context)
         suspended = [one.peer for one in report.heard if one.suspended and not one.silent]
+        coordinator = context.view.coordinator
+        if coordinator is not None and coordinator.record.node == context.node and not report.acting:
+            self._suspended_since.clear()  # they wait for the acknowledgements of this node
         self._suspended_since = {peer: self._suspended_since.get(peer, now) for peer in suspended}
         stuck = frozenset(
             peer

@@ -27,6 +27,11 @@ class _PeerHeartbeat:
     """The session of the peer's sentinel. Each session begins a new count of heartbeats."""
     by_network: dict[str, tuple[float, int]] = field(default_factory=dict)
     """For each network: when the peer's last heartbeat arrived there, and its serial number."""
+    excused_until: float = 0.0
+    """Silence before this time does not count, because the peer rested."""
+
+    def silent_s(self, now: float) -> float:
+        return now - max(self.at, self.excused_until)
 
 
 class PeerMonitor:
@@ -65,7 +70,7 @@ class PeerMonitor:
             self._forget_former(heartbeat.sender)
             return True
         peer_heartbeat.by_network[network] = (now, heartbeat.serial)
-        was_silent = now - peer_heartbeat.at >= self._limit_s(heartbeat.sender)
+        was_silent = peer_heartbeat.silent_s(now) >= self._limit_s(heartbeat.sender)
         peer_heartbeat.at = now
         if heartbeat.serial <= peer_heartbeat.heartbeat.serial:
             return was_silent
@@ -82,6 +87,11 @@ class PeerMonitor:
         """Find silent peers only among `peers` from now on. The silence of a new peer is counted from now."""
         self._watched = {peer: self._watched.get(peer, now) for peer in peers}
         self._due = 0.0
+
+    def excuse(self, peer: Peer, until: float) -> None:
+        """Let a resting peer count as heard until this time. That never delays the suspicion of a watched peer."""
+        if peer in self._latest_heartbeats:
+            self._latest_heartbeats[peer].excused_until = until
 
     def stalled(self, for_s: float, now: float) -> None:
         """Do not count the time in which this process was stopped as silence of the peers.
@@ -118,13 +128,13 @@ class PeerMonitor:
             (peer_heartbeat.heartbeat, peer_heartbeat.at) for peer_heartbeat in self._latest_heartbeats.values()
         )
 
-    def heard_nodes(self, now: float) -> frozenset[int]:
-        """Return the nodes that this node has heard within their suspicion times."""
-        return frozenset(
-            peer.node
-            for peer, peer_heartbeat in self._latest_heartbeats.items()
-            if now - peer_heartbeat.at < self._limit_s(peer)
-        )
+    def heard(self, now: float) -> dict[Peer, Heartbeat]:
+        """Return the latest heartbeat of each peer that was heard within its suspicion time, or rests."""
+        return {
+            peer: one.heartbeat
+            for peer, one in self._latest_heartbeats.items()
+            if now < one.excused_until or one.silent_s(now) < self._limit_s(peer)
+        }
 
     def alive_networks(self, node: int, now: float) -> tuple[str, ...]:
         """Return the networks that deliver the heartbeats of `node`, the most recent first.
@@ -144,6 +154,7 @@ class PeerMonitor:
         fresh = {
             network: at
             for network, (at, serial) in peer_heartbeat.by_network.items()
-            if now - at < limit_s and (newest - serial < MISSED_LIMIT or now - at < limit_s / 2)
+            if now - max(at, peer_heartbeat.excused_until)
+            < (limit_s if newest - serial < MISSED_LIMIT else limit_s / 2)
         }
         return tuple(sorted(fresh, key=lambda network: -fresh[network]))

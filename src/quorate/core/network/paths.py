@@ -15,7 +15,7 @@ the path counts as one that loses large packets.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from quorate.core.authority.heartbeat_intervals import Paces
@@ -100,6 +100,10 @@ class _Path:
     lost: bool = False
     history: tuple[tuple[int, int], ...] = ()
 
+    @property
+    def carries_large(self) -> bool:
+        return self.peer_gets_large and self.since_large <= LARGE_MISSED_LIMIT
+
 
 class PeerPaths:
     """Measures all paths from one node to its peers. Each peer has its own heartbeat interval and suspicion time."""
@@ -110,6 +114,19 @@ class PeerPaths:
         self._paths: dict[tuple[int, str], _Path] = {}
         self._newest: dict[int, int] = {}
         self._starts: dict[int, int] = {}
+        self._excused_until: dict[int, float] = {}
+
+    def excuse(self, node: int, until: float) -> None:
+        """Let the silence of a resting peer count only from this time."""
+        self._excused_until[node] = until
+
+    def _silent_s(self, node: int, heard_at: float, now: float) -> float:
+        return max(0.0, now - max(heard_at, self._excused_until.get(node, 0.0)))
+
+    def _expected(self, now: float) -> Iterator[tuple[int, str, _Path]]:
+        """Return the paths on which heartbeats should arrive now."""
+        until = self._excused_until
+        return ((node, network, path) for (node, network), path in self._paths.items() if until.get(node, 0.0) <= now)
 
     def retime(self, paces: Paces, now: float) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""
@@ -155,19 +172,26 @@ class PeerPaths:
         if path is not None:
             path.received_at = now
 
-    def all_work(self, now: float) -> bool:
-        """Return True if a heartbeat has arrived on every path within half of the suspicion time."""
-        pace_of = self._paces.of
-        return all(now - path.at < pace_of(node).suspicion_s / 2 for (node, _), path in self._paths.items())
+    def is_any_late(self, now: float) -> bool:
+        """Return True if a path is not lost yet, but has been silent for half of the suspicion time."""
+        return any(
+            not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).suspicion_s / 2
+            for node, _, path in self._expected(now)
+        )
+
+    def all_carry_large_packets(self) -> bool:
+        """Return True if no path that works loses large packets."""
+        return all(path.lost or path.carries_large for path in self._paths.values())
 
     def silent_networks(self, now: float) -> frozenset[str]:
         """Return the networks on which no datagram of any peer has arrived for half of the suspicion time."""
+        expected = list(self._expected(now))
         alive = {
             network
-            for (node, network), path in self._paths.items()
-            if now - max(path.received_at, path.since) < self._paces.of(node).suspicion_s / 2
+            for node, network, path in expected
+            if self._silent_s(node, max(path.received_at, path.since), now) < self._paces.of(node).suspicion_s / 2
         }
-        return frozenset(network for _, network in self._paths) - alive
+        return frozenset(network for _, network, _ in expected) - alive
 
     def record_size(self, node: int, network: str, *, large: bool, peer_gets_large: bool) -> None:
         """Record the size of a heartbeat that arrived, and whether our large datagrams reach the peer."""
@@ -184,7 +208,7 @@ class PeerPaths:
     def loses_large_packets(self, node: int, network: str) -> bool:
         """Return True if the path to `node` over `network` loses large packets in at least one direction."""
         path = self._paths.get((node, network))
-        return path is not None and not (path.peer_gets_large and self.gets_large(node, network))
+        return path is not None and not path.carries_large
 
     def measured(self, node: int, network: str, round_trip_s: float) -> None:
         """Record a measured round trip time of one path."""
@@ -196,8 +220,11 @@ class PeerPaths:
     def check_time(self, now: float) -> bool:
         """Find the paths that have been silent for the suspicion time. Return True if a path has just been lost."""
         found = False
-        for (node, _), path in self._paths.items():
-            if not path.lost and now - max(path.at, path.since) >= self._paces.of(node).suspicion_s:
+        for node, _, path in self._expected(now):
+            if (
+                not path.lost
+                and self._silent_s(node, max(path.at, path.since), now) >= self._paces.of(node).suspicion_s
+            ):
                 path.lost = found = True
                 kept = list(path.last)[-self.history_length :] if self.history_length else []
                 path.history = tuple((serial, round((now - at) * 1000)) for serial, at in kept)
@@ -214,9 +241,11 @@ class PeerPaths:
 
     def states(self, now: float) -> tuple[PathState, ...]:
         """Return the state of every path, by node and network."""
-        found = []
+        found, last_at = [], dict[int, float]()
+        for (node, _), path in self._paths.items():
+            last_at[node] = max(path.at, last_at.get(node, 0.0))
         for (node, network), path in self._paths.items():
-            expected, missing = self._losses(node, path, now)
+            expected, missing = self._losses(node, path, now, last_at[node])
             found.append(
                 PathState(
                     node,
@@ -227,13 +256,14 @@ class PeerPaths:
                     expected,
                     missing,
                     path.history if path.lost else (),
-                    received=path.received_at > 0.0 and now - path.received_at < self._paces.of(node).suspicion_s,
+                    received=path.received_at > 0.0
+                    and self._silent_s(node, path.received_at, now) < self._paces.of(node).suspicion_s,
                     loses_large_packets=not path.lost and self.loses_large_packets(node, network),
                 )
             )
         return tuple(found)
 
-    def _losses(self, node: int, path: _Path, now: float) -> tuple[int, int]:
+    def _losses(self, node: int, path: _Path, now: float, last_at: float) -> tuple[int, int]:
         """Return how many recent heartbeats should have arrived on a path, and how many of them are missing.
 
         The serial numbers that arrived on any path show how many heartbeats the peer has sent. If the peer is silent on
@@ -243,8 +273,7 @@ class PeerPaths:
         if not path.serials:
             expected = int((now - path.since) / heartbeat_s)
             return (min(expected, WINDOW), min(expected, WINDOW)) if expected > 1 else (0, 0)
-        last_at = max(p.at for (other, _), p in self._paths.items() if other == node)
-        overdue = max(0, int((now - last_at) / heartbeat_s) - 1)
+        overdue = max(0, int(self._silent_s(node, last_at, now) / heartbeat_s) - 1)
         newest = self._newest[node] + overdue
         oldest = max(path.first_serial, newest - WINDOW + 1)
         came = len({serial for serial in path.serials if oldest <= serial <= newest})

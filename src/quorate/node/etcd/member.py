@@ -44,7 +44,7 @@ A learner needs about that long to get all data. etcd changes its members only a
 
 EAGER_CHECKS = 10
 SELDOM_EVERY = 30
-"""A node that gets no vote checks `EAGER_CHECKS` times after each change of the database, and then only in one of so
+"""A node that gets no vote checks `EAGER_CHECKS` times after each change that matters, and then only in one of so
 many steps. Each check is an entry in the log of all members, and a cluster can have 57 such nodes."""
 
 ARCHIVED_KEPT = 3
@@ -195,22 +195,34 @@ class LocalMember:
 
     async def run(self) -> None:
         """Get a vote for this node whenever the node has none and should have one. Never returns."""
-        message, position, idle_steps, is_under_way = "", self._view.position, 0, False
+        message, inputs, idle_steps, is_under_way = "", self._inputs(), 0, False
         while True:
-            idle_steps = 0 if is_under_way or position != self._view.position else idle_steps + 1
-            known, position, is_under_way = self._view.nodes.get(self._identity.node), self._view.position, False
+            idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
+            known, inputs, is_under_way = self._view.nodes.get(self._identity.node), self._inputs(), False
             is_due = idle_steps < EAGER_CHECKS or idle_steps % SELDOM_EVERY == 0
             if is_due and known is not None and (known.record.vote_pending or not known.record.votes):
                 try:
                     waiting = await self._advance(known)
                     is_under_way = not waiting
                 except (EtcdError, StoreError) as problem:
-                    waiting, is_under_way = f"this node has no vote yet: {problem}", True
+                    waiting, is_under_way = f"this node has no vote yet: {problem}", self._is_place_free()
                 if waiting and waiting != message:
                     log.info("database member", detail=waiting)
                 message = waiting
             # No change of the database tells when etcd accepts the next step, so no step of the service is awaited.
             await (asyncio.sleep if is_under_way else self._context.rest)(STEP_PAUSE_S)
+
+    def _is_place_free(self) -> bool:
+        known = self._view.nodes.get(self._identity.node)
+        has_room = len(self._view.authority.voters) < MAX_VOTERS
+        return known is None or known.record.vote_pending or (bool(known.record.weight) and has_room)
+
+    def _inputs(self) -> object:
+        """Return what must change before this node asks for the members again. A failover frees no vote."""
+        view = self._view
+        return (
+            view.position if self._is_place_free() else (view.authority.voters, view.node_intent(self._identity.node))
+        )
 
     async def _advance(self, known: Known[NodeSpec]) -> str:
         """Do the next step on the way to this node's vote. Return why there is nothing to do, or ""."""

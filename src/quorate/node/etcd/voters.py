@@ -29,10 +29,12 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.2
+LONGEST_PAUSE_S: Final = 1.6
+"""While the database does not answer, the pause between two checks doubles up to this number of seconds."""
 CHECK_SELDOM_S: Final = 5.0
 """Seconds between two checks of the votes while nothing has changed.
 
-Each check is an entry in the log of all members. So only the coordinator repeats it, unless the cluster has a quorum
+Each check is an entry in the log of all members. So only the coordinator makes it, unless the cluster has a quorum
 resource: the node that starts this member needs the list of all members.
 """
 
@@ -53,19 +55,24 @@ class VoterTask:
     async def run(self) -> None:
         """Check the votes, and change them step by step. Never returns."""
         checked: object = None
-        checked_at = 0.0
+        checked_at, pause_s = 0.0, CHECK_INTERVAL_S
         loop = asyncio.get_running_loop()
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.rest(pause_s)
             context = self._context
+            if not (context.leads() or context.view.quorum_spec.kind):
+                checked, pause_s = None, CHECK_INTERVAL_S
+                continue
+            await context.give_way()
             known = self._decision_inputs()
             busy = context.view.authority.pending_voters or context.view.quorum_spec.kind
             is_due = (busy or context.leads()) and loop.time() >= checked_at + CHECK_SELDOM_S
             if known == checked and not (busy and self._unfinished()) and not is_due:
                 continue
+            pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
             try:
                 members = await context.etcd_client.members(timeout_s=context.etcd_client.brief_s)
-                context.store_members = members
+                context.store_members, pause_s = members, CHECK_INTERVAL_S
                 step = votes.next_vote_step(self.vote_state(members)) if context.leads() else None
                 if step is not None:
                     await self._execute(step)

@@ -14,18 +14,19 @@ def heard_peers(
     links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: Paces, now: float
 ) -> tuple[Heard, ...]:
     """Return what this node knows of each peer from its heartbeats and acknowledgements."""
+    heard = links.heard(now)
     return tuple(
         Heard(
             peer=beat.sender,
             epoch=beat.epoch,
             up=beat.up,
             acting=beat.acting,
-            silent=now - at >= (limit_s := paces.of(beat.sender.node).suspicion_s),
+            silent=beat.sender not in heard,
             heard=beat.heard,
             mutual=beat.mutual,
             ended=beat.ended,
             released_epoch=beat.released_epoch,
-            acknowledged=lease.acknowledged_since(beat.sender) > now - limit_s,
+            acknowledged=lease.acknowledged_since(beat.sender) > now - paces.of(beat.sender.node).suspicion_s,
             boot_id=beat.boot_id,
             log=beat.log,
             log_in_use=beat.log_in_use,

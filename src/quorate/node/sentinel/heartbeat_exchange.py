@@ -38,7 +38,15 @@ class HeartbeatExchange:
         return self._frame(node, network, message, self.sessions.address(node, network, now))
 
     def heartbeat_frame(
-        self, node: int, network: str, message: Heartbeat, now: float, *, acknowledged_at: float, can_wait: bool
+        self,
+        node: int,
+        network: str,
+        message: Heartbeat,
+        now: float,
+        *,
+        acknowledged_at: float,
+        can_wait: bool,
+        rests: bool,
     ) -> Frame:
         """Return the datagram that brings a heartbeat to a node over a network.
 
@@ -47,16 +55,18 @@ class HeartbeatExchange:
         """
         envelope = self.sessions.address(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
-        return self._frame(node, network, message, envelope, acknowledges=acknowledges, can_wait=can_wait)
+        return self._frame(node, network, message, envelope, acknowledges=acknowledges, can_wait=can_wait, rests=rests)
 
-    def large(self, node: int, network: str, message: Heartbeat, now: float) -> Frame | None:
+    def large(self, node: int, network: str, message: Heartbeat, now: float, *, rests: bool) -> Frame | None:
         """Return a large datagram with the same heartbeat, which tests the path for large packets.
 
         None if no test is due. This datagram needs no acknowledgement, because the heartbeat gets one.
         """
         if message.serial % LARGE_EVERY:
             return None
-        return self._frame(node, network, message, self.sessions.address(node, network, now), large=True, can_wait=True)
+        return self._frame(
+            node, network, message, self.sessions.address(node, network, now), large=True, can_wait=True, rests=rests
+        )
 
     def answer(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
         """Return the answer to `frame`, so that the sender can prove that it lives or learns that it is refused."""
@@ -73,6 +83,7 @@ class HeartbeatExchange:
         large: bool = False,
         acknowledges: bool = False,
         can_wait: bool = False,
+        rests: bool = False,
     ) -> Frame:
         return Frame(
             message,
@@ -82,6 +93,7 @@ class HeartbeatExchange:
             seen_log=self.seen_logs.get(node),
             acknowledges=acknowledges,
             can_wait=can_wait,
+            rests=rests,
         )
 
     # ---------------------------------------------------------------- receiving

@@ -6,8 +6,8 @@ sockets, processes or database. `node.sentinel.sentinel` runs it with a selector
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from quorate.core.authority.heartbeat_intervals import Paces, between
 from quorate.core.authority.lease import Effect, Lease, LeaseState
@@ -16,6 +16,7 @@ from quorate.core.authority.suspension import Limits
 from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
+from quorate.core.network.resting_peers import RestingPeers
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.heard_peers import heard_peers
@@ -111,6 +112,7 @@ class SentinelLoop:
         self.lease.ended = ended
         self.links = PeerMonitor(self.paces)
         self.exchange = HeartbeatExchange(sessions(session), self.paces)
+        self.resting = RestingPeers(node, self._excuse)
         self.peers: Mapping[int, tuple[str, ...]] = {}
         """The nodes, each with the networks on which this node can reach it."""
         self.log: MemberLog | None = None
@@ -144,6 +146,10 @@ class SentinelLoop:
         self._service_age_at = now
         self._heard: dict[tuple[int, str], HeardFrame] = {}
         """For each node and network: the last datagram that proved that the node lives."""
+
+    def _excuse(self, peer: Peer, until: float) -> None:
+        self.links.excuse(peer, until)
+        self.exchange.paths.excuse(peer.node, until)
 
     # ---------------------------------------------------------------- a new program of the sentinel
 
@@ -186,6 +192,9 @@ class SentinelLoop:
 
     def learn(self, peers: Mapping[int, tuple[str, ...]], now: float) -> None:
         """Take the list of the peers, and the networks on which this node can reach each of them."""
+        for node in self.peers:
+            if peers.get(node) != self.peers[node]:
+                self.resting.wake(node, now)
         self.peers = peers
         self.exchange.paths.learn(dict(peers), now)
 
@@ -237,6 +246,7 @@ class SentinelLoop:
             answer = self.exchange.answer(frame, network, own, refused=receipt.refused)
             self._outputs.append(Send(node, network, answer))
         if not receipt.proves_peer_alive:
+            self.resting.wake(node, now)  # the peer may need a newer heartbeat to echo
             return
         self._heard[node, network] = HeardFrame(network, frame, now)
         news = self.links.record_heartbeat(heartbeat, network, frame.envelope.session, now)
@@ -251,8 +261,22 @@ class SentinelLoop:
         if acknowledgement is not None:
             answer = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
             self._outputs.append(Send(node, network, answer))
+        if self.resting.allows(self.lease.order, heartbeat.sender):
+            # The next report brings the news. After a fault, each node has some, and each report describes all nodes.
+            self._let_rest(network, frame, heartbeat, now)
+            return
+        self.resting.wake(node, now)
         if news or self.lease.order.epoch != before:
             self._report(now)
+
+    def _let_rest(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
+        """Let a healthy peer rest for one interval per peer, so that all rests together cost as much as one peer."""
+        node, paths = heartbeat.sender.node, self.exchange.paths
+        if self.resting.is_complete(heartbeat, network, self.peers[node], now) and paths.all_carry_large_packets():
+            intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to ask
+            self.resting.rest(heartbeat.sender, now + intervals * self.paces.of(node).heartbeat_s)
+            if not frame.rests:
+                self._send_to((node,), now, is_regular=False)
 
     def _note_newest(self, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         node = heartbeat.sender.node
@@ -291,7 +315,7 @@ class SentinelLoop:
         self.links.watch(self.lease.order.watched, now)
         current = self.lease.order
         self.exchange.sessions.recorded = dict(current.members)
-        if set(current.admitting) - set(asked) or (current.up and not up):
+        if self.resting.follow(current, now) or set(current.admitting) - set(asked) or (current.up and not up):
             self._send_heartbeats(now)  # the peers then acknowledge at once, or give the first lease
         self._report(now)
 
@@ -392,35 +416,45 @@ class SentinelLoop:
     def _send_heartbeats(self, now: float, *, due_only: bool = False) -> None:
         """Send a heartbeat to every peer, or only to the peers for which one is due."""
         intervals = self._schedule.take_due(now, all_peers=not due_only)
-        made: dict[int, Heartbeat] = {}
-        newest = max(self._serials.values(), default=0)
-        for node, networks in self.peers.items():
+        nodes = [node for node in self.peers if node != self.node and self.paces.of(node).heartbeat_s in intervals]
+        if self.lease.order.may_rest:
+            self.resting.notice(self._situation(now))
+            for node in nodes:
+                self.resting.wake_if_due(node, now)
+        self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
+
+    def _situation(self, now: float) -> object:
+        """Return what changes with each fault that this node or the coordinator notices."""
+        coordinator = self.lease.order.coordinator
+        newest = self._newest.get(coordinator)
+        networks = [set(found) for found in self.networks_to(coordinator, now)]
+        return newest and newest.mutual, networks, self.links.heard(now).keys(), self.lease.phase
+
+    def _send_to(self, nodes: Sequence[int], now: float, *, is_regular: bool) -> None:
+        beat, newest = None, max(self._serials.values(), default=0)
+        for node in nodes:
             interval_s = self.paces.of(node).heartbeat_s
-            if node == self.node or interval_s not in intervals:
-                continue
             serial = self._serials[node] = self._serials.get(node, newest) + 1
-            beat = made[serial] = made.get(serial) or self._heartbeat(serial, now)
+            beat = beat or self._heartbeat(serial, now)
+            beat = beat if beat.serial == serial else replace(beat, serial=serial)
             heard = self._newest.get(node)
             may_acknowledge = heard is not None and self.lease.acknowledge(heard, now) is not None
             acknowledged_at = heard.sent_at if heard is not None and may_acknowledge else 0.0
-            can_wait = due_only and now - self._acknowledged_at.get(node, 0.0) <= FRESH_BEATS * interval_s
-            for network in networks:
+            can_wait = is_regular and now - self._acknowledged_at.get(node, 0.0) <= FRESH_BEATS * interval_s
+            rests = node in self.resting
+            for network in self.peers[node]:
                 frame = self.exchange.heartbeat_frame(
-                    node, network, beat, now, acknowledged_at=acknowledged_at, can_wait=can_wait
+                    node, network, beat, now, acknowledged_at=acknowledged_at, can_wait=can_wait, rests=rests
                 )
                 self._outputs.append(Send(node, network, frame))
-                large = self.exchange.large(node, network, beat, now)
+                large = self.exchange.large(node, network, beat, now, rests=rests)
                 if large is not None:
                     self._outputs.append(Send(node, network, large))
 
     def _heartbeat(self, serial: int, now: float) -> Heartbeat:
         order, lease = self.lease.order, self.lease
-        heard = self.links.heard_nodes(now)
-        mutual = {
-            beat.sender.node
-            for beat, at in self.links.latest_heartbeats()
-            if now - at < self.paces.of(beat.sender.node).suspicion_s and self.node in beat.heard
-        }
+        heard = self.links.heard(now)
+        mutual = {peer.node for peer, beat in heard.items() if self.node in beat.heard}
         return Heartbeat(
             sender=Peer(self.node, order.incarnation),
             epoch=order.epoch,
@@ -428,7 +462,7 @@ class SentinelLoop:
             serial=serial,
             up=order.up and not lease.revoked,
             acting=lease.acting(now),
-            heard=tuple(sorted(heard)),
+            heard=tuple(sorted({peer.node for peer in heard})),
             mutual=tuple(sorted(mutual)),
             ended=lease.ended,
             released_epoch=lease.released_epoch,

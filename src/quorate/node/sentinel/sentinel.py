@@ -59,7 +59,7 @@ CHECK_INTERVAL_S: Final = 0.04
 """Seconds between two checks of processes, paths and routes. A lost network is only noticed after several heartbeats.
 """
 QUIET_CHECK_INTERVAL_S: Final = 0.5
-"""Seconds between two checks while no heartbeat is late on any path."""
+"""Seconds between two checks while no path is about to be lost, or has just returned."""
 STALL_S: Final = 0.3
 """If a step is this many seconds late, the machine did not run the sentinel, and perhaps other processes, for a while.
 """
@@ -289,8 +289,8 @@ class Sentinel:
         since_s = now - self._checked_at
         if since_s < CHECK_INTERVAL_S:
             return False
-        is_quiet = not self._path_reporter.lost and self.loop.exchange.paths.all_work(now)
-        return since_s >= QUIET_CHECK_INTERVAL_S or not is_quiet
+        paths, lost = self.loop.exchange.paths, self._path_reporter.lost
+        return since_s >= QUIET_CHECK_INTERVAL_S or paths.is_any_late(now) or (bool(lost) and lost != paths.lost())
 
     def _check(self, now: float) -> None:
         """Check everything that is not as urgent as heartbeats and the lease."""

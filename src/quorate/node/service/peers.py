@@ -68,6 +68,9 @@ class PeerEndpoints:
         context = self._context
         ordered = sorted(context.nodes(), key=lambda spec: (spec.node != context.node, spec.node))
         found = [spec.client_url for spec in ordered if self._has_member(spec)]
+        if found and not self._has_member(ordered[0]):  # otherwise, all such nodes would lose their member together
+            first = context.node % len(found)
+            found = found[first:] + found[:first]
         holder = context.storage_holder
         if context.quorum_spec.votes:  # the quorum resource is the last, because its member has no additional data
             found += [

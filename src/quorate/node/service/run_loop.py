@@ -198,6 +198,6 @@ class RunLoop:
         self.look()
 
     async def _carry_out(self, output: StoreRequest) -> None:
-        outcome = await carry_out(self._context.store, output.request, self._context.timings)
+        outcome = await carry_out(self._context.store, output.request, self._context.timings, output.patience)
         self._decisions.outcome(output.id, outcome, boot_time_s())
         self.step()

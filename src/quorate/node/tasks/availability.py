@@ -47,6 +47,7 @@ class AvailabilityTask:
         """Record interruptions every few seconds."""
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
+            await self._context.give_way()
             try:
                 await self.write()
             except StoreError as problem:

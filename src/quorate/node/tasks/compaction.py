@@ -99,6 +99,7 @@ class CompactionTask:
     async def run(self) -> None:
         """Clean up the database once a minute."""
         while True:
+            await self._context.give_way()
             try:
                 await self.check(boot_time_s())
             except (EtcdError, StoreError) as problem:

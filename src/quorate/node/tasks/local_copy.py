@@ -45,7 +45,7 @@ class LocalCopyTask:
     """Keeps a copy of the database on this node's disk. `pack` makes an archive from a snapshot of the database."""
 
     def __init__(self, context: NodeContext, pack: Callable[[Snapshot], Awaitable[BackupArchive]]) -> None:
-        self._view = context.view
+        self._context, self._view = context, context.view
         self._store = context.store
         self._path = path = context.file_paths.database_copy
         self._cluster_id = context.identity.cluster_id
@@ -69,6 +69,7 @@ class LocalCopyTask:
             with contextlib.suppress(OSError):  # a former service ended while it wrote this file
                 partial.unlink()
         while True:
+            await self._context.give_way()
             began_s = boot_time_s()
             with contextlib.suppress(StoreError):  # other parts report this problem; the former copy stays
                 await self.check()

@@ -39,6 +39,7 @@ class RetentionTask:
         """Delete old history and used tokens once an hour."""
         await asyncio.sleep(START_DELAY_S)
         while True:
+            await self._context.give_way()
             try:
                 await self.check()
             except StoreError as problem:

@@ -32,7 +32,7 @@ def _lose_power(world: World, victim: int) -> None:
 def _all_hear_each_other(world: World) -> None:
     for one, node in world.nodes.items():
         assert node.sentinel.loop is not None
-        deaf = world.nodes.keys() - {one} - node.sentinel.loop.links.heard_nodes(node.clock())
+        deaf = world.nodes.keys() - {one} - {peer.node for peer in node.sentinel.loop.links.heard(node.clock())}
         assert not deaf, f"node {one} does not hear {sorted(deaf)} although every path works"
 
 

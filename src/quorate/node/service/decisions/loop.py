@@ -14,7 +14,7 @@ from typing import Final
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order, Report
-from quorate.core.authority.step_context import Answered, CommitRequest, Note, Outcome, ReadRequest, Request
+from quorate.core.authority.step_context import Answered, CommitRequest, Note, Outcome, ReadRequest, Request, Unknown
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import FutureTimes
 from quorate.core.failover.replica_answers import replicated_resource
@@ -31,6 +31,7 @@ from quorate.core.replication.replica import ReplicaState
 from quorate.core.suspend_limits import OwnLimits, note_suspended
 from quorate.model import keys
 from quorate.model.base import encode, replace
+from quorate.model.membership import MemberRecord
 from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
@@ -40,6 +41,11 @@ from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRe
 
 QUIET_STEP_S: Final = 1.0
 """The longest time between two steps in seconds. Often, nothing changes for hours."""
+PATIENCE: Final = (1, 1, 2, 4)
+"""The factors for the time limit of a transaction and of its repetitions (decision 0269).
+
+An election loses the first two attempts at most. After that, the database is slow, and each attempt makes it slower.
+"""
 
 
 class ServiceDecisions:
@@ -83,6 +89,8 @@ class ServiceDecisions:
         """True if the database has the paths as they were last measured."""
         self._outputs: list[Output] = []
         self._requests: dict[int, Request] = {}
+        self._unanswered: dict[purposes.Purpose, int] = {}
+        """For each purpose: how many of its last transactions got no answer in time."""
         self._next_id = 0
         self._order: Order | None = None
         self._led = False
@@ -134,6 +142,9 @@ class ServiceDecisions:
         if request is None:
             return
         purpose = request.purpose
+        unanswered = self._unanswered.pop(purpose, 0)
+        if isinstance(outcome, Unknown):
+            self._unanswered[purpose] = min(unanswered + 1, len(PATIENCE) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
             renewal = self.membership.answered(request, outcome, now, self.view.authority)
             if renewal is not None:
@@ -316,6 +327,8 @@ class ServiceDecisions:
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
         self._settled = report.lasting() if self._has_nothing_to_do(report) else None
+        if self._settled is not None:
+            self._unanswered.clear()
 
     @property
     def deadline(self) -> float | None:
@@ -332,7 +345,7 @@ class ServiceDecisions:
         return self._due is not None and self._due <= now
 
     def _has_nothing_to_do(self, report: Report) -> bool:
-        """Return True if all nodes are up, and this service waits for nothing.
+        """Return True if no node is suspected, and this service waits for nothing.
 
         Otherwise, some rules measure time, and need a step in each heartbeat interval.
         """
@@ -346,8 +359,15 @@ class ServiceDecisions:
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
             and authority.members.keys() >= authority.listed.keys()
-            and all(one.record.state == "up" and one.record.suspicion is None for one in authority.members.values())
+            and all(self._is_calm(one.record) for one in authority.members.values())
         )
+
+    def _is_calm(self, member: MemberRecord) -> bool:
+        """Return True if this node has nothing to do about a node. One that is down concerns only the coordinator."""
+        if member.state == "up":
+            return member.suspicion is None
+        coordinator = self.view.authority.coordinator
+        return coordinator is not None and coordinator.record.node not in (self.node, member.node)
 
     def _touched(self, now: float, *, newly_leading: bool) -> set[str]:
         """Return the groups to check: those that changed or are due, or all if a role or the lease has changed."""
@@ -383,7 +403,8 @@ class ServiceDecisions:
         incarnation = self.membership.incarnation
         armed_s = report.watchdog_s if report.incarnation == incarnation else 0.0
         paths = None
-        if not self._paths_reported:  # paths are reported only after a new measurement, once a second
+        # Paths are reported only after a new measurement, once a second. After a loss, all nodes have new paths.
+        if not self._paths_reported and self._has_turn_for_paths(report, busy, now):
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
             paths = paths_fact(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
@@ -395,6 +416,12 @@ class ServiceDecisions:
         ):
             if request is not None and request.purpose not in busy:
                 self._ask(request)
+
+    def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
+        """Return False while the database is needed for this node's lease, and is slow to renew it."""
+        return (
+            purposes.RenewLease() not in busy and report.lease_until - now > self.membership.timings_in_use.lease_s / 2
+        )
 
     def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[purposes.Purpose]) -> None:
         incarnation = self.membership.incarnation
@@ -435,7 +462,7 @@ class ServiceDecisions:
     def _ask(self, request: Request) -> None:
         self._next_id += 1
         self._requests[self._next_id] = request
-        self._outputs.append(StoreRequest(self._next_id, request))
+        self._outputs.append(StoreRequest(self._next_id, request, PATIENCE[self._unanswered.get(request.purpose, 0)]))
 
     def take(self) -> list[Output]:
         """Return the outputs since the last call, and forget them."""

@@ -21,6 +21,8 @@ class StoreRequest(LocalValue):
 
     id: int
     request: Request
+    patience: int = 1
+    """The factor for the time limit of a transaction. It grows while the database answers too late."""
 
 
 class HostCommand(LocalValue):

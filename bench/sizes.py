@@ -1,0 +1,114 @@
+"""Measure clusters of several sizes with real nodes: what an idle node costs, and what a power loss causes.
+
+    sudo .venv/bin/python bench/sizes.py [--nodes 3,4,8,12,24] [--runs 10] [--seconds 20]
+
+All nodes share the processors of this machine, so a large cluster is slower here than on machines of its own. From four
+nodes on, the last one has no vote. The owner that loses power is in turn the coordinator, a voter, and the last node.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import signal
+import sys
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from real_nodes.overload import NodeLogs
+
+import idle
+from figures import exit_status, report, report_runs
+from other_clusters import LIMIT_S, outage_ms
+from quorate.core.quorum.votes import MAX_VOTERS
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.plan import MAX_NODES, default_folder
+from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
+
+LAB = "sizes"
+CALMING_S = 3.0
+"""Seconds after which a node that has started has loaded all its code."""
+
+
+def until_whole(scenario: Scenario) -> dict[str, Any]:
+    """Wait until all nodes are up and have their votes. Return the status of the cluster."""
+    nodes, status = len(scenario.lab.plan.node_machines), dict[str, Any]()
+
+    def is_whole() -> bool:
+        status.update(scenario.ask("status"))
+        has_votes = len(status["store"]["voters_up"]) == min(MAX_VOTERS, max(3, nodes - 1))
+        return has_votes and all(node["state"] == "up" for node in status["nodes"])
+
+    scenario.until("all nodes are up", is_whole, LIMIT_S)
+    time.sleep(CALMING_S)
+    return status
+
+
+@contextlib.contextmanager
+def cluster_of(nodes: int) -> Iterator[Scenario]:
+    """Run a cluster with one group."""
+    clear(default_folder(LAB))
+    try:
+        scenario = Scenario(Lab.make(LAB, nodes, "default", namespaces=True), lambda _: None)
+        scenario.bring_up()
+        if nodes > 3:
+            scenario.cli(1, "node", "set", f"node{nodes}", "weight=0")
+        scenario.make_group(failback=False)
+        until_whole(scenario)
+        yield scenario
+    finally:
+        clear(default_folder(LAB))
+
+
+def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
+    """Switch an owner off and on. Return the outage in ms, and the lines about other nodes that lost their leases."""
+    lab, status = scenario.lab, until_whole(scenario)
+    voter = next(name for name in status["store"]["voters_up"] if name != status["coordinator"])
+    owner = (status["coordinator"], voter, lab.plan.node_machines[-1].name)[turn % 3]
+    if scenario.owner().name != owner:
+        scenario.cli(1, "group", "move", GROUP, "--to", owner, "--wait")
+    logs = NodeLogs(lab.folder)
+    lost_ms = outage_ms(scenario, lambda: lab.power_off(owner))
+    time.sleep(CALMING_S)
+    stops = logs.stops()
+    print(f"  {owner} lost power; the coordinator was {status['coordinator']}: {lost_ms:.0f} ms", *stops, sep="\n    ")
+    lab.power_on(owner, program=PROGRAM)
+    return lost_ms, stops
+
+
+def measure(nodes: int, runs: int, seconds: float) -> float:
+    """Report the figures of one size. Return the processor time of the last node, in % of a core."""
+    with cluster_of(nodes) as scenario:
+        time.sleep(3 * CALMING_S)
+        percent = idle.processor_percent(idle.processes(scenario, f"node{nodes}")[0], seconds)
+        report(f"{nodes} real nodes: processor time of the last node", percent, "% of a core")
+        if losses := [power_loss(scenario, turn) for turn in range(runs)]:
+            name, limit_ms = f"{nodes} real nodes: power loss of the owner", 3000 if nodes <= 12 else None
+            report_runs(name, [lost_ms for lost_ms, _ in losses], "ms", worst=limit_ms)
+            report(f"{name}, other leases that ended", sum(len(stops) for _, stops in losses), "", 0)
+    return percent
+
+
+def main() -> None:
+    """Measure the chosen sizes."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--nodes", default="3,4,8,12,24")
+    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--seconds", type=float, default=20.0)
+    options = parser.parse_args()
+    sizes = options.nodes.split(",")
+    if not all(size.isdecimal() and 3 <= int(size) <= MAX_NODES for size in sizes):
+        parser.error(f"--nodes {options.nodes}: give sizes of 3 to {MAX_NODES} nodes, such as 4,12")
+    prefer_own_programs()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    percent = {int(size): measure(int(size), options.runs, options.seconds) for size in sizes}
+    if percent.keys() >= {4, 24}:
+        report(
+            "a node without a vote: its cost among 24 nodes, divided by that among 4", percent[24] / percent[4], "", 1.5
+        )
+
+
+if __name__ == "__main__":
+    main()
+    sys.exit(exit_status())

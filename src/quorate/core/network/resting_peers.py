@@ -1,0 +1,82 @@
+"""Decide when the heartbeats between two nodes may rest, because no lease and no vote depends on them (decision 0268).
+
+A peer rests as soon as one of its heartbeats has arrived on all networks, and says that the peer hears this node. The
+silence of a resting peer does not count. When the rest ends, this node sends heartbeats at the usual interval again.
+The peer answers each of them at once, so a healthy pair rests again after one round trip. A pair with a fault never
+rests.
+
+Each node decides alone, and answers whenever the peer asks. So two nodes need not agree on anything.
+
+The sentinel loads this module, so it uses the standard library only.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from quorate.core.authority.messages import Heartbeat, Order, Peer
+
+
+class RestingPeers:
+    """Knows from which peers one node expects no heartbeats at present. Times are seconds since its boot."""
+
+    def __init__(self, node: int, excuse: Callable[[Peer, float], None]) -> None:
+        """`excuse` gets a peer, and the time until which its silence does not count."""
+        self._node, self._excuse = node, excuse
+        self._resting: dict[int, tuple[Peer, float]] = {}
+        """For each resting node: its incarnation, and the end of the rest."""
+        self._awaited: dict[int, tuple[Heartbeat, set[str]]] = {}
+        """For each node: its newest heartbeat, and the networks on which this one has not arrived yet."""
+        self._situation: object = None
+
+    def __contains__(self, node: int) -> bool:
+        return node in self._resting
+
+    def allows(self, order: Order, peer: Peer) -> bool:
+        """Return True if a peer may rest. The sentinel can know a newer coordinator than the author of the order."""
+        return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
+
+    def is_complete(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
+        """Note the arrival of a heartbeat. Return True if it has just shown that all paths to its sender work.
+
+        A new heartbeat ends a rest, so that a network which does not deliver it is noticed.
+        """
+        node = heartbeat.sender.node
+        newest, missing = self._awaited.get(node) or (None, set())
+        if newest is None or newest.sender != heartbeat.sender or newest.sent_at < heartbeat.sent_at:
+            missing = set(networks)
+            self._awaited[node] = heartbeat, missing
+            self.wake(node, now)
+        elif heartbeat.sent_at < newest.sent_at:
+            return False
+        was_last = missing == {network}
+        missing.discard(network)
+        return was_last and self._node in heartbeat.heard
+
+    def rest(self, peer: Peer, until: float) -> None:
+        """Expect no heartbeats of a peer until this node asks for them, which is due at `until`."""
+        self._resting[peer.node] = peer, until
+        self._excuse(peer, float("inf"))
+
+    def wake(self, node: int, now: float) -> None:
+        """Count the silence of a resting node from now. The caller must send heartbeats to it."""
+        if (found := self._resting.pop(node, None)) is not None:
+            self._excuse(found[0], now)
+
+    def wake_if_due(self, node: int, now: float) -> None:
+        """Wake a node whose rest is over."""
+        if node in self._resting and self._resting[node][1] <= now:
+            self.wake(node, now)
+
+    def follow(self, order: Order, now: float) -> bool:
+        """Wake the peers that may not rest any more. Return True if there are any."""
+        needed = [node for node, (peer, _) in self._resting.items() if not self.allows(order, peer)]
+        for node in needed:
+            self.wake(node, now)
+        return bool(needed)
+
+    def notice(self, situation: object) -> None:
+        """Let all rests be over if the situation has changed, because one fault often affects several paths."""
+        if situation != self._situation:
+            self._situation = situation
+            self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}
