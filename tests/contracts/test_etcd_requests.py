@@ -230,6 +230,27 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
         assert streams[4:] == [3, 1]
 
 
+@pytest.mark.parametrize(("wait_s", "next_stream"), [(PATIENCE_S, 5), (-1.0, 1)])
+async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_caller_gave_up(
+    monkeypatch: pytest.MonkeyPatch, wait_s: float, next_stream: int
+) -> None:
+    monkeypatch.setattr("quorate.adapters.etcd.connections.LATE_ANSWER_S", wait_s)
+    streams: list[int] = []
+
+    def answer(stream: int) -> bytes:
+        streams.append(stream)
+        if len(streams) == 2:
+            impatient.cancel()
+        return message(stream) + (result(stream) if len(streams) != 2 or wait_s > 0 else b"")
+
+    async with asyncio.timeout(PATIENCE_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+        await etcd_client.status(url)
+        impatient = asyncio.create_task(etcd_client.status(url))
+        await asyncio.wait([impatient])
+        await etcd_client.status(url)
+        assert (impatient.cancelled(), streams) == (True, [1, 3, next_stream])
+
+
 class PausedTransport(asyncio.Transport):
     """Sends nothing, and notes if the connection wants to receive."""
 

@@ -106,7 +106,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     lapsed = replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,))
     lapses.note(lapsed, WALL_S + 9.0)
     assert lapses.fact(10.0, WALL_S + 10.0) is None
-    back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(replace(other, silent=False, at=11.6),))
+    back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(other._replace(silent=False, at=11.6),))
     lapses.note(back, WALL_S + 11.6)
     cluster.group("new")  # it arrives after the resumption, so it was neither frozen nor killed
     cluster.resource("new-program", "new")
@@ -128,7 +128,7 @@ def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float,
     lapsed = replace(REPORT, incarnation="2.a", lapsed_at=9.0, stalled_at=stalled_at, stalled_s=2.0, heard=(other,))
     lapses.note(replace(lapsed, now=9.0, lease_until=9.0), WALL_S + 9.0)
     lapses.note(replace(lapsed, now=9.2, lease_until=0.0, incarnation="2.b"), WALL_S + 9.2)
-    back = replace(lapsed, now=11.6, incarnation="2.b", lease_until=13.0, heard=(replace(other, silent=False),))
+    back = replace(lapsed, now=11.6, incarnation="2.b", lease_until=13.0, heard=(other._replace(silent=False),))
     lapses.note(back, WALL_S + 11.6)
     written(cluster, lapses, 11.6 + REPORT_DELAY_S)
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)

@@ -26,6 +26,10 @@ from quorate.node.config.paths import ROOT_ENVIRONMENT
 READY_LIMIT_S: Final = 30.0
 COMMAND_LIMIT_S: Final = 60.0
 RETRY_PAUSE_S: Final = 0.1
+FEW_NODES: Final = 10
+JOIN_PAUSE_S: Final = 0.4
+"""Each node beyond `FEW_NODES` lengthens the pause between two joins by this time. All nodes have work with a new one,
+and here they share their processors."""
 RUN_LOG: Final = "node.log"
 
 Say = Callable[[str], None]
@@ -57,7 +61,8 @@ class Recipe:
             self.backend.share_profile(first)
             properties.append("default_network_role=none")  # no heartbeats on the networks for storage and control
         self.run_with_retries(first, "cluster", "set", *properties)
-        for machine in others:
+        for running, machine in enumerate(others, 1):
+            time.sleep(JOIN_PAUSE_S * max(0, running - FEW_NODES))
             self.join(machine, self.token(first))
             self.run(machine)
         if self.plan.quorum == "directory":

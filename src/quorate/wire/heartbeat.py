@@ -14,9 +14,8 @@ import math
 # takes 3.7 MB of the sentinel's 20 MB (measured, decision 0020).
 from _blake2 import blake2s
 from _operator import _compare_digest as same_in_constant_time
-from dataclasses import dataclass
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
@@ -42,11 +41,12 @@ NUMBERS_END: Final = 1 << 63
 Real values are much smaller.
 """
 
+_ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
+
 Message = Heartbeat | Acknowledgement
 
 
-@dataclass(frozen=True, slots=True)
-class Frame:
+class Frame(NamedTuple):
     """The content of a datagram: a message, its envelope, and what the sender knows about the path to the receiver."""
 
     message: Message
@@ -105,7 +105,7 @@ def _written(message: Message, seen_log: MemberLog | None, bits: int) -> bytes:
             ]
         case Acknowledgement():
             body += ["a", message.to.node, message.to.incarnation]
-    return json.dumps(body, separators=(",", ":"))[1:].encode()
+    return _ENCODER.encode(body)[1:].encode()
 
 
 def _message_flags(message: Heartbeat) -> int:
@@ -173,7 +173,7 @@ def _frame(data: bytes) -> Frame:
 @lru_cache(maxsize=KEPT_MESSAGES)
 def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
     """Return what `_written` has written: the message, the log position that the sender has seen, and the bits."""
-    seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads(b"[" + end)
+    seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads("[" + end.decode())
     _check_whole(node, epoch)
     sender = Peer(node, _text(incarnation))
     if kind == "a":

@@ -8,7 +8,9 @@ this connection. The sentinel loads this module, so this module uses only Python
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any, Final, Protocol
 
 from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
@@ -16,6 +18,8 @@ from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import MemberLog
 
+KEPT_PEERS = 128
+"""A report has a text of its own for each peer, and so many of them are kept: that of a resting peer rarely changes."""
 LINE_LIMIT_BYTES: Final = 1 << 20
 
 
@@ -227,7 +231,15 @@ def _fields(part: _Frozen) -> dict[str, object]:
 
     `dataclasses.asdict` copies all values, which took a fifth of the sentinel's processor time.
     """
-    return {name: getattr(part, name) for name in part.__slots__}
+    fields = {name: getattr(part, name) for name in part.__slots__}
+    if isinstance(part, Report):
+        fields["heard"] = [*map(_text_of_heard, part.heard)]
+    return fields
+
+
+@lru_cache(maxsize=KEPT_PEERS)
+def _text_of_heard(one: Heard) -> str:
+    return json.dumps(one)
 
 
 def _peers(raw: list[list[Any]]) -> tuple[Peer, ...]:
@@ -245,25 +257,32 @@ def _order(raw: dict[str, Any]) -> Order:
     return Order(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
 
 
-def _heard(raw: dict[str, Any]) -> Heard:
-    lists = {"heard": tuple(raw["heard"]), "mutual": tuple(raw["mutual"])}
-    logs = {name: _log(raw[name]) for name in ("log", "seen_log")}
-    return Heard(**{**raw, **lists, **logs, "peer": Peer(*raw["peer"])})
+@lru_cache(maxsize=KEPT_PEERS)
+def _heard(text: str) -> Heard:
+    one = Heard(*json.loads(text))
+    return one._replace(
+        peer=Peer(*one.peer),
+        heard=tuple(one.heard),
+        mutual=tuple(one.mutual),
+        log=_log(one.log),
+        seen_log=_log(one.seen_log),
+    )
 
 
-def _log(raw: list[Any] | None) -> MemberLog | None:
+def _log(raw: Sequence[Any] | None) -> MemberLog | None:
     return None if raw is None else MemberLog(*raw)
 
 
-def _path(raw: dict[str, Any]) -> PathState:
-    return PathState(**{**raw, "history": tuple((int(serial), int(ago)) for serial, ago in raw["history"])})
+def _path(raw: list[Any]) -> PathState:
+    one = PathState(*raw)
+    return one._replace(history=tuple((int(serial), int(ago)) for serial, ago in one.history))
 
 
 def _report(raw: dict[str, Any]) -> Report:
     return Report(
         **{
             **raw,
-            "heard": tuple(_heard(item) for item in raw["heard"]),
+            "heard": tuple(map(_heard, raw["heard"])),
             "silent": _peers(raw["silent"]),
             "unsettled": _unsettled(raw["unsettled"]),
             "order": _order(raw["order"]) if raw["order"] is not None else None,

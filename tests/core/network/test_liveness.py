@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.messages import Heartbeat, Peer
 from quorate.core.authority.timings import Pace
@@ -63,7 +61,7 @@ def test_first_heartbeat_of_a_restarted_sentinel_counts_at_once() -> None:
     """The sentinel counts its heartbeats from one again, and may have confirmed that all resources have ended."""
     links = heard("a", "a", "a")
     assert not links.record_heartbeat(beat(0), "a", 1, 0.5), "an old heartbeat brings no news"
-    assert links.record_heartbeat(replace(beat(0), ended="2.a"), "a", 2, 0.5)
+    assert links.record_heartbeat(beat(0)._replace(ended="2.a"), "a", 2, 0.5)
     assert [one.ended for one, _ in links.latest_heartbeats()] == ["2.a"]
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 import pytest
 from hypothesis import given
@@ -248,7 +248,7 @@ def test_heartbeat_with_an_echo_from_the_future_is_ignored_and_blocks_nobody() -
     """Any machine with the key can send such a heartbeat, and an evicted machine had the key."""
     one, other = Machine(1, 11), Machine(2, 22)
     now = acquainted(one, other)
-    odd = replace(one.beats(other, now), session=99, echo_sent_at=1e300)
+    odd = one.beats(other, now)._replace(session=99, echo_sent_at=1e300)
     assert not other.hears(one, odd, now, now)
     talk(one, other, now + BEAT)
     assert talk(one, other, now + 2 * BEAT) == (True, True)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.member_age import ANSWER_LIMIT_S, LogAhead, OlderLog, StartLater, has_to_stop, may_start
 from quorate.model.quorum.member_log import MemberLog
@@ -76,7 +74,7 @@ def test_a_copy_of_a_machine_does_not_start_its_member() -> None:
 
 def running(node: int, *, saw: int = 0, log: int = 100, led: bool = True) -> Heard:
     """Return the report of a node whose member runs."""
-    return replace(answer(node, saw=saw, log=log, up=True), log_led=led)
+    return answer(node, saw=saw, log=log, up=True)._replace(log_led=led)
 
 
 def test_a_running_member_with_an_older_disk_stops_if_others_can_work_without_it() -> None:
@@ -90,7 +88,7 @@ def test_a_running_member_with_an_older_disk_goes_on_if_the_majority_needs_it() 
     """Without this member the database would stop. This majority has already lost the changes that the member lacks."""
     assert has_to_stop(OWN, [answer(2, saw=101), running(3)], 3, led=True) is None
     assert has_to_stop(OWN, [running(2, saw=101)], 2, led=True) is None, "one of two votes is no majority"
-    gone = replace(running(3), silent=True)
+    gone = running(3)._replace(silent=True)
     assert has_to_stop(OWN, [running(2, saw=101), gone], 3, led=True) is None, "who is silent may be down"
 
 

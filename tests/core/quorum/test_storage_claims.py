@@ -6,7 +6,6 @@ storage. The storage is the port's twin, of both kinds: its lock ends with its h
 
 from __future__ import annotations
 
-import dataclasses
 import random
 from collections.abc import Coroutine
 from typing import Any, TypeVar
@@ -284,7 +283,7 @@ def test_suspended_nodes_do_not_wait_for_each_other_to_claim_the_storage() -> No
     """If only the storage votes, its loss suspends all nodes. Nobody claimed it again until their suspension ended."""
     active = Heard(Peer(2, "2.a"), epoch=1, up=True, acting=False, silent=False)
     assert hears_active_node([active])
-    assert not hears_active_node([dataclasses.replace(active, suspended=True)])
+    assert not hears_active_node([active._replace(suspended=True)])
 
 
 def test_node_reads_the_quorum_storage_again_after_a_refused_claim() -> None:

@@ -157,7 +157,7 @@ def test_node_of_the_former_release_still_gets_and_sends_acknowledgements(former
     def without_bits(frame: Frame, to: int, now: float) -> Frame:
         del now
         concerned = former in (to, frame.message.sender.node)
-        return replace(frame, acknowledges=False, can_wait=False) if concerned else frame
+        return frame._replace(acknowledges=False, can_wait=False) if concerned else frame
 
     exchange = Exchange(PROFILES["default"], without_bits)
     exchange.run(10)
@@ -175,7 +175,7 @@ def test_acknowledgement_in_a_heartbeat_does_not_count_for_a_newer_incarnation()
     loop.all_ended("2.a", exchange.now)
     loop.order(replace(loop.lease.order, serial=2, incarnation="2.b"), exchange.now)
     assert frame.acknowledges
-    again = replace(frame, envelope=replace(frame.envelope, counter=10**6))
+    again = frame._replace(envelope=frame.envelope._replace(counter=10**6))
     loop.receive("a", again, exchange.now + 0.001)
     assert loop.exchange.sessions.current(1) == 1
     assert loop.lease.lease_until == 0.0

@@ -1,7 +1,7 @@
 """Sends requests to the members of etcd by gRPC, over connections that stay open for further requests.
 
 Each request has a connection of its own, like the requests of HTTP/1.1. So a large answer or a hanging watch never
-delays another request. A request whose caller gives up ends with its connection, and no request is ever repeated here.
+delays another request. No request is ever repeated here.
 """
 
 from __future__ import annotations
@@ -22,6 +22,12 @@ CONNECT_S = 0.25
 KEEP_S = 60.0
 """The time after which an unused connection is closed, in seconds."""
 
+LATE_ANSWER_S = 2.0
+"""If a caller gives up, its connection waits so many seconds for the answer, and can then carry another request.
+
+A handshake costs as much as several requests. So a slow member would get slower with each request that it answers late.
+"""
+
 _PREFIX_BYTES = 5
 """gRPC puts one byte for the compression, which is never used, and the length before each message."""
 
@@ -35,18 +41,24 @@ class Connections:
         self._used = set[Connection]()
         self._unused: list[tuple[float, str, Connection]] = []
         """The connections that wait for a request, with the time of their last request and their endpoints."""
+        self._late: dict[Connection, tuple[str, asyncio.TimerHandle]] = {}
+        """The connections whose callers have given up, each with its endpoint, and the end of its wait."""
         if tls is not None:
             tls.set_alpn_protocols(["h2"])
 
     def close(self) -> None:
         """Close all connections. Their requests end with an error."""
         self._is_closed = True
+        for connection in tuple(self._late):
+            self._end_wait(connection)
         for connection in (*self._used, *(connection for *_, connection in self._unused)):
             connection.close()
         self._unused.clear()
 
     async def take(self, endpoint: str, limit_s: float = math.inf) -> Connection:
         """Return a connection to an endpoint for one request. Raises NotSent. Pass the connection to `give_back`."""
+        for answered in [one for one in self._late if one.is_free]:
+            self._end_wait(answered)
         for number in range(len(self._unused) - 1, -1, -1):
             _, other, connection = self._unused[number]
             if other == endpoint:
@@ -66,8 +78,20 @@ class Connections:
         return connection
 
     def give_back(self, endpoint: str, connection: Connection) -> None:
-        """Keep a connection for further requests, or close it if its request has not ended."""
+        """Keep a connection for further requests, if its request has ended or ends soon."""
         self._used.discard(connection)
+        if connection.awaits_answer and not self._is_closed:
+            timer = asyncio.get_running_loop().call_later(LATE_ANSWER_S, self._end_wait, connection)
+            self._late[connection] = endpoint, timer
+        else:
+            self._keep_if_free(endpoint, connection)
+
+    def _end_wait(self, connection: Connection) -> None:
+        endpoint, timer = self._late.pop(connection)
+        timer.cancel()
+        self._keep_if_free(endpoint, connection)
+
+    def _keep_if_free(self, endpoint: str, connection: Connection) -> None:
         now = asyncio.get_running_loop().time()
         if connection.is_free and not self._is_closed:
             self._unused.append((now, endpoint, connection))

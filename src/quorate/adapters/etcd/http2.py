@@ -1,7 +1,6 @@
 """One HTTP/2 connection to a server, for one request at a time. The library h2 knows the protocol (RFC 9113).
 
-With one request at a time, no large answer delays another answer, and a request that its caller gives up ends with its
-connection (decision 0200).
+With one request at a time, no large answer delays another answer (decision 0200).
 """
 
 from __future__ import annotations
@@ -82,6 +81,11 @@ class Connection(asyncio.Protocol):
     def is_free(self) -> bool:
         """Return True if the connection can carry another request."""
         return self._ended and not (self._unsent or self._problem or self._is_last_request)
+
+    @property
+    def awaits_answer(self) -> bool:
+        """Return True if a whole request was sent, and its answer can still come."""
+        return not (self._ended or self._has_more or self._unsent or self._problem or self._is_last_request)
 
     def close(self) -> None:
         """Close the connection at once. Its request ends with an error."""

@@ -8,6 +8,7 @@ only plain values, to keep the sentinel small.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import NamedTuple
 
 from quorate.core.authority.timings import LeaseTimes
@@ -107,8 +108,7 @@ class Renewal:
     since: float
 
 
-@dataclass(frozen=True, slots=True)
-class Heartbeat:
+class Heartbeat(NamedTuple):
     """The content of a heartbeat, which a sentinel sends as one datagram to each peer on each network."""
 
     sender: Peer
@@ -152,8 +152,7 @@ class Acknowledgement:
     sent_at: float
 
 
-@dataclass(frozen=True, slots=True)
-class Heard:
+class Heard(NamedTuple):
     """Holds what a sentinel knows of one peer from the peer's heartbeats."""
 
     peer: Peer
@@ -180,6 +179,9 @@ class Heard:
     suspended: bool = False
     at: float = 0.0
     """When the last heartbeat of this incarnation arrived."""
+
+
+_LASTING = attrgetter(*(name for name in Heard._fields if name not in {"log", "seen_log", "at"}))
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,9 +217,5 @@ class Report:
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
             *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),
-            *(
-                (h.peer, h.epoch, h.up, h.acting, h.silent, h.heard, h.mutual, h.ended, h.released_epoch)
-                for h in self.heard
-            ),
-            *((h.acknowledged, h.boot_id, h.log_in_use, h.log_led, h.refuses, h.suspended) for h in self.heard),
+            *map(_LASTING, self.heard),
         )

@@ -10,9 +10,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from quorate.core.cluster_view import ClusterView
+from quorate.core.quorum.votes import MAX_VOTERS
 
 Pair = tuple[int, int]
 """Two nodes, of which the first does not hear the second."""
+
+
+def paths_turn(view: ClusterView, node: int) -> int:
+    """Return for how many heartbeat intervals a node waits before it writes which nodes it hears (decision 0269).
+
+    If a node comes or goes, all others write that, and each of them reads all these writes.
+    """
+    return sum(other < node for other in view.nodes) if len(view.nodes) > MAX_VOTERS else 0
 
 
 def find_blocked_pairs(view: ClusterView) -> frozenset[Pair]:

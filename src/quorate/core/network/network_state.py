@@ -41,8 +41,9 @@ class NetworkStatus(LocalValue):
 def network_status(view: ClusterView, network: NetworkSpec) -> NetworkStatus:
     """Return the state of a network and its interfaces, according to the replica."""
     interfaces = [made for node in sorted(view.nodes) if (made := _interface(view, view.nodes[node].record, network))]
-    up = {i.node: i for i in interfaces if i.node in view.authority.up()}
-    reached = {node: _reached(view, network, node, up) for node in up}
+    members = view.authority.up()
+    up = {i.node: i for i in interfaces if i.node in members}
+    reached = _reached(view, network, up)
     states = _interface_states(up, reached)
     shown = tuple(
         NetworkInterface(
@@ -67,10 +68,11 @@ def adapter_of(view: ClusterView, node: int, network: NetworkSpec, address: str)
     """Return the node's network card with `address`, or else any card with an address in the network."""
     known = view.adapters.get(node)
     adapters = known.record.adapters if known else ()
-    exact = [a for a in adapters if any(text.partition("/")[0] == address for text in a.addresses)]
+    if exact := [a for a in adapters if any(text.partition("/")[0] == address for text in a.addresses)]:
+        return exact[0]
     subnets = {ipaddress.ip_network(prefix) for prefix in network.prefixes}
     near = [a for a in adapters if any(ipaddress.ip_interface(text).network in subnets for text in a.addresses)]
-    return next(iter([*exact, *near]), None)
+    return next(iter(near), None)
 
 
 def _interface(view: ClusterView, node: NodeSpec, network: NetworkSpec) -> NetworkInterface | None:
@@ -108,19 +110,12 @@ def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] 
     return fact.heard.get(network.id)
 
 
-def _reached(view: ClusterView, network: NetworkSpec, node: int, up: Mapping[int, NetworkInterface]) -> frozenset[int]:
-    """Return the nodes that `node` reaches on the network and that reach `node`."""
-    if not _carries(view, up[node]):
-        return frozenset()
-    own = _row(view, network, node) if network.carries_heartbeats else None
-    found = set()
-    for other, interface in up.items():
-        row = _row(view, network, other) if network.carries_heartbeats else None
-        hears = own is None or other in own
-        heard = row is None or node in row
-        if other != node and _carries(view, interface) and hears and heard:
-            found.add(other)
-    return frozenset(found)
+def _reached(view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkInterface]) -> dict[int, frozenset[int]]:
+    """Return for each node the nodes that it reaches on the network, and that reach it."""
+    linked = {node for node, interface in up.items() if _carries(view, interface)}
+    rows = {node: _row(view, network, node) if network.carries_heartbeats else None for node in linked}
+    hears = {node: (linked if row is None else linked.intersection(row)) - {node} for node, row in rows.items()}
+    return {node: frozenset(other for other in hears.get(node, ()) if node in hears[other]) for node in up}
 
 
 def _interface_states(

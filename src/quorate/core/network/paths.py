@@ -14,9 +14,11 @@ the path counts as one that loses large packets.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from quorate.core.authority.heartbeat_intervals import Paces
 
@@ -32,8 +34,7 @@ MAX_HISTORY = 40
 """The largest number of heartbeats that the history of a lost path can show (behaviours 05 §1, RouteHistoryLength)."""
 
 
-@dataclass(frozen=True, slots=True)
-class PathState:
+class PathState(NamedTuple):
     """Describes the state of one path, as the receiving node sees it."""
 
     node: int
@@ -115,18 +116,21 @@ class PeerPaths:
         self._newest: dict[int, int] = {}
         self._starts: dict[int, int] = {}
         self._excused_until: dict[int, float] = {}
+        self._resting: set[int] = set()
+        self._networks: dict[int, tuple[str, ...]] = {}
 
     def excuse(self, node: int, until: float) -> None:
-        """Let the silence of a resting peer count only from this time."""
+        """Let the silence of a resting peer count only from this time, which is infinite as long as it rests."""
         self._excused_until[node] = until
+        (self._resting.add if until == math.inf else self._resting.discard)(node)
 
     def _silent_s(self, node: int, heard_at: float, now: float) -> float:
         return max(0.0, now - max(heard_at, self._excused_until.get(node, 0.0)))
 
-    def _expected(self, now: float) -> Iterator[tuple[int, str, _Path]]:
+    def _expected(self) -> Iterator[tuple[int, str, _Path]]:
         """Return the paths on which heartbeats should arrive now."""
-        until = self._excused_until
-        return ((node, network, path) for (node, network), path in self._paths.items() if until.get(node, 0.0) <= now)
+        nodes = sorted(self._networks.keys() - self._resting)
+        return ((node, network, self._paths[node, network]) for node in nodes for network in self._networks[node])
 
     def retime(self, paces: Paces, now: float) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""
@@ -136,6 +140,7 @@ class PeerPaths:
 
     def learn(self, peers: dict[int, tuple[str, ...]], now: float) -> None:
         """Set which paths exist. The silence of a new path is counted from now."""
+        self._networks = peers
         wanted = {(node, network) for node, networks in peers.items() for network in networks}
         self._paths = {key: self._paths.get(key) or _Path(since=now) for key in sorted(wanted)}
 
@@ -176,7 +181,7 @@ class PeerPaths:
         """Return True if a path is not lost yet, but has been silent for half of the suspicion time."""
         return any(
             not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).suspicion_s / 2
-            for node, _, path in self._expected(now)
+            for node, _, path in self._expected()
         )
 
     def all_carry_large_packets(self) -> bool:
@@ -185,7 +190,7 @@ class PeerPaths:
 
     def silent_networks(self, now: float) -> frozenset[str]:
         """Return the networks on which no datagram of any peer has arrived for half of the suspicion time."""
-        expected = list(self._expected(now))
+        expected = list(self._expected())
         alive = {
             network
             for node, network, path in expected
@@ -220,7 +225,7 @@ class PeerPaths:
     def check_time(self, now: float) -> bool:
         """Find the paths that have been silent for the suspicion time. Return True if a path has just been lost."""
         found = False
-        for node, _, path in self._expected(now):
+        for node, _, path in self._expected():
             if (
                 not path.lost
                 and self._silent_s(node, max(path.at, path.since), now) >= self._paces.of(node).suspicion_s

@@ -13,6 +13,7 @@ The sentinel loads this module, so it uses the standard library only.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from collections.abc import Set as AbstractSet
 
 from quorate.core.authority.messages import Heartbeat, Order, Peer
 
@@ -27,7 +28,7 @@ class RestingPeers:
         """For each resting node: its incarnation, and the end of the rest."""
         self._awaited: dict[int, tuple[Heartbeat, set[str]]] = {}
         """For each node: its newest heartbeat, and the networks on which this one has not arrived yet."""
-        self._situation: object = None
+        self._working: AbstractSet[object] = frozenset()
 
     def __contains__(self, node: int) -> bool:
         return node in self._resting
@@ -75,8 +76,8 @@ class RestingPeers:
             self.wake(node, now)
         return bool(needed)
 
-    def notice(self, situation: object) -> None:
-        """Let all rests be over if the situation has changed, because one fault often affects several paths."""
-        if situation != self._situation:
-            self._situation = situation
+    def notice(self, working: AbstractSet[object]) -> None:
+        """Let all rests be over if something has stopped working, because one fault often affects several paths."""
+        former, self._working = self._working, working
+        if not former <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

@@ -29,8 +29,7 @@ CLAIM_KEPT_S: Final = 5.0
 """Two machines count as claiming one node until one of them has been silent for this time (seconds)."""
 
 
-@dataclass(frozen=True, slots=True)
-class Envelope:
+class Envelope(NamedTuple):
     """Holds what every datagram contains besides its message, to prove that it is new."""
 
     session: int
@@ -64,8 +63,7 @@ class SenderIdentity(NamedTuple):
 UNKNOWN_SENDER: Final = SenderIdentity("", "")
 
 
-@dataclass(frozen=True, slots=True)
-class Receipt:
+class Receipt(NamedTuple):
     """Says what a datagram proves, and whether this node must answer it."""
 
     proves_peer_alive: bool

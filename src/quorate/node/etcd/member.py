@@ -201,6 +201,8 @@ class LocalMember:
             known, inputs, is_under_way = self._view.nodes.get(self._identity.node), self._inputs(), False
             is_due = idle_steps < EAGER_CHECKS or idle_steps % SELDOM_EVERY == 0
             if is_due and known is not None and (known.record.vote_pending or not known.record.votes):
+                if not self._is_place_free():
+                    await self._context.give_way()
                 try:
                     waiting = await self._advance(known)
                     is_under_way = not waiting

@@ -26,15 +26,15 @@ class PortCheck:
         """Check once if another program uses a port of the member."""
         processes = self._context.processes
         process = processes.get("etcd", 0) if processes else -1  # -1: the sentinel has not reported yet
-        found = (process, 0, "") if process else (0, *await in_thread(self._find))
+        is_missing = not process and ((own := self._context.own_spec()).votes or own.vote_pending)
+        found = (0, *await in_thread(self._find)) if is_missing else (process, 0, "")
         if found == self._last:
             self.port, self.program = found[1:]
         self._last = found
 
     def _find(self) -> tuple[int, str]:
         own = self._context.own_spec()
-        if own.votes or own.vote_pending:
-            for port in (own.client_port, own.peer_port):
-                if program := listening_program(own.fabric_address, port):
-                    return port, program
+        for port in (own.client_port, own.peer_port):
+            if program := listening_program(own.fabric_address, port):
+                return port, program
         return 0, ""

@@ -131,7 +131,7 @@ class Freezer:
         """Report when everything is frozen or has ended. From then on, make sure that it stays so."""
         if not self.is_frozen or now < self._check_at:
             return
-        self._check_at = now + CHECK_S
+        self._check_at = now + (CHECK_S if self._kept or not self._is_settled else SEARCH_S)  # nothing else could run
         folders = [self._group, *map(_folder_of, self._frozen_units)]
         if thawed := next(filter(control_groups.is_thawed, folders), None):
             raise CannotSuspend(f"somebody has thawed {thawed}")

@@ -6,8 +6,6 @@ both classes. It has no sockets and no clock, so that the simulator can also use
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.messages import Acknowledgement, Heartbeat
 from quorate.core.network.paths import LARGE_EVERY, PeerPaths
@@ -71,7 +69,7 @@ class HeartbeatExchange:
     def answer(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
         """Return the answer to `frame`, so that the sender can prove that it lives or learns that it is refused."""
         envelope = self.sessions.answer(frame.envelope, frame.message.sent_at)
-        return replace(self._frame(frame.message.sender.node, network, message, envelope), refused=refused)
+        return self._frame(frame.message.sender.node, network, message, envelope)._replace(refused=refused)
 
     def _frame(
         self,

@@ -7,7 +7,8 @@ sockets, processes or database. `node.sentinel.sentinel` runs it with a selector
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
+from typing import NamedTuple
 
 from quorate.core.authority.heartbeat_intervals import Paces, between
 from quorate.core.authority.lease import Effect, Lease, LeaseState
@@ -43,8 +44,7 @@ Otherwise an acknowledgement was lost. The next one then comes at once, so that 
 """
 
 
-@dataclass(frozen=True, slots=True)
-class Send:
+class Send(NamedTuple):
     """Tells the caller to send one datagram to a node over a network."""
 
     node: int
@@ -55,8 +55,7 @@ class Send:
 Output = Send | Report | Effect
 
 
-@dataclass(frozen=True, slots=True)
-class HeardFrame:
+class HeardFrame(NamedTuple):
     """The last datagram with which a peer proved over a network that it lives, and when it arrived."""
 
     network: str
@@ -418,17 +417,17 @@ class SentinelLoop:
         intervals = self._schedule.take_due(now, all_peers=not due_only)
         nodes = [node for node in self.peers if node != self.node and self.paces.of(node).heartbeat_s in intervals]
         if self.lease.order.may_rest:
-            self.resting.notice(self._situation(now))
+            self.resting.notice(self._working(now))
             for node in nodes:
                 self.resting.wake_if_due(node, now)
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
-    def _situation(self, now: float) -> object:
-        """Return what changes with each fault that this node or the coordinator notices."""
+    def _working(self, now: float) -> set[object]:
+        """Return a set that loses a member with each fault that this node or the coordinator notices."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
-        networks = [set(found) for found in self.networks_to(coordinator, now)]
-        return newest and newest.mutual, networks, self.links.heard(now).keys(), self.lease.phase
+        _, whole_networks = self.networks_to(coordinator, now)
+        return {*(newest.mutual if newest else ()), *whole_networks, *self.links.heard(now), self.lease.phase}
 
     def _send_to(self, nodes: Sequence[int], now: float, *, is_regular: bool) -> None:
         beat, newest = None, max(self._serials.values(), default=0)
@@ -436,7 +435,7 @@ class SentinelLoop:
             interval_s = self.paces.of(node).heartbeat_s
             serial = self._serials[node] = self._serials.get(node, newest) + 1
             beat = beat or self._heartbeat(serial, now)
-            beat = beat if beat.serial == serial else replace(beat, serial=serial)
+            beat = beat if beat.serial == serial else beat._replace(serial=serial)
             heard = self._newest.get(node)
             may_acknowledge = heard is not None and self.lease.acknowledge(heard, now) is not None
             acknowledged_at = heard.sent_at if heard is not None and may_acknowledge else 0.0

@@ -92,10 +92,10 @@ class UpgradeTask:
         while True:
             await context.stepped()
             self._report_replacement()
-            if context.replica_updated_at and next_upgrade(context.view) == context.node:
-                request = open_upgrade(context.view, context.node)
-                if request != context.membership.software.upgrade:  # otherwise, the result is not recorded yet
-                    await self._carry_out(request)
+            request = open_upgrade(context.view, context.node)
+            is_new = request not in {"", context.membership.software.upgrade}  # a result may not be recorded yet
+            if is_new and context.replica_updated_at and next_upgrade(context.view) == context.node:
+                await self._carry_out(request)
             installed = context.membership.software.installed_version
             if context.settings.upgrade_automatically and installed not in {"", self._tried_version}:
                 self._tried_version = installed

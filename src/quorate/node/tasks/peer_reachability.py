@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.blocked_heartbeats import BlockedPairTimers
+from quorate.core.network.blocked_heartbeats import BlockedPairTimers, paths_turn
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s
@@ -63,15 +63,17 @@ class PeerReachabilityTask:
 
     async def look(self) -> None:
         """Check the other nodes once, and write the results into the replica."""
-        view = self._view
+        view, timings = self._view, self._context.timings
+        last_turn_s = paths_turn(view, max(view.nodes, default=0)) * timings.heartbeat_s
         view.blocked_pairs = self._silence.look(
-            view, boot_time_s(), self._context.timings.takeover_bound_s + FACT_DELAY_S
+            view, boot_time_s(), timings.takeover_bound_s + last_turn_s + FACT_DELAY_S
         )
         asking = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
         answers = await asyncio.gather(*(self._serves(node) for node in asking))
         view.unadmitted_members = frozenset(node for node, serves in zip(asking, answers, strict=True) if serves)
         self._checks += 1
         if self._checks % CHECK_MEMBERS_EVERY == 0:
+            await self._context.give_way()
             await self._check_members()
 
     async def _check_members(self) -> None:

@@ -113,13 +113,13 @@ class FirstContactReplaces(PeerSessions):
         present = self.current(node)
         first = envelope.to_session == 0 and envelope.session != present
         if first:
-            envelope = replace(envelope, to_session=self.own, echo_sent_at=now)
+            envelope = envelope._replace(to_session=self.own, echo_sent_at=now)
         receipt = super().heartbeat(
             envelope, node, SenderIdentity(sender_identity.incarnation, ""), sent_at, network, now, limit_s
         )
         if self.current(node) != present:
             self._replaced.add(present)
-        return replace(receipt, proves_peer_alive=receipt.proves_peer_alive and not first)
+        return receipt._replace(proves_peer_alive=receipt.proves_peer_alive and not first)
 
 
 class LosesLargePackets(SentinelLoop):
@@ -147,7 +147,7 @@ class ConfirmsWhileSuspended(SentinelLoop):
     @override
     def _heartbeat(self, serial: int, now: float) -> Heartbeat:
         made = super()._heartbeat(serial, now)
-        return replace(made, ended=made.sender.incarnation) if self.lease.phase is Phase.SUSPENDED else made
+        return made._replace(ended=made.sender.incarnation) if self.lease.phase is Phase.SUSPENDED else made
 
 
 class ResumesWithoutRenewal(Lease):

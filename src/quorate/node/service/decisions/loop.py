@@ -26,6 +26,7 @@ from quorate.core.membership.admission_rules import barred
 from quorate.core.membership.expulsion_limit import left
 from quorate.core.membership.quarantine import failure_count_transaction
 from quorate.core.membership.versions import functional_level
+from quorate.core.network.blocked_heartbeats import paths_turn
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.suspend_limits import OwnLimits, note_suspended
@@ -87,6 +88,7 @@ class ServiceDecisions:
         self._claimed_twice: tuple[int, ...] = ()
         self._paths_reported = True
         """True if the database has the paths as they were last measured."""
+        self._paths_due_at = 0.0
         self._outputs: list[Output] = []
         self._requests: dict[int, Request] = {}
         self._unanswered: dict[purposes.Purpose, int] = {}
@@ -117,6 +119,8 @@ class ServiceDecisions:
         self._own_lapses.note(report, self._wall_s())
         note_suspended(self.view, self.node, report)
         self.sentinel_report = report
+        if self._settled is not None and report.lasting() != self._settled:
+            self._settled = None
 
     def paths_measured(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
         """Record the paths that the sentinel measured, and the nodes that two machines claim to be."""
@@ -338,7 +342,7 @@ class ServiceDecisions:
     def needs_step(self, now: float) -> bool:
         """Return False if the last step had nothing to do, no report has changed since then, and nothing is due."""
         report = self.sentinel_report
-        if report is None or self._settled is None or report.lasting() != self._settled:
+        if report is None or self._settled is None:
             return True
         if self._lease_margin_s is not None and report.lease_until - report.now < self._lease_margin_s:
             return True
@@ -403,11 +407,14 @@ class ServiceDecisions:
         incarnation = self.membership.incarnation
         armed_s = report.watchdog_s if report.incarnation == incarnation else 0.0
         paths = None
-        # Paths are reported only after a new measurement, once a second. After a loss, all nodes have new paths.
-        if not self._paths_reported and self._has_turn_for_paths(report, busy, now):
+        if not self._paths_reported:  # paths are reported only after a new measurement, once a second
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
             paths = paths_fact(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
+            if paths is None:
+                self._paths_due_at = 0.0
+            elif not self._has_turn_for_paths(report, busy, now):
+                paths = None
         for request in (
             software_fact(self.view, self.node, self.membership.software),
             watchdog_fact(self.view, self.node, incarnation, armed_s),
@@ -418,10 +425,13 @@ class ServiceDecisions:
                 self._ask(request)
 
     def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
-        """Return False while the database is needed for this node's lease, and is slow to renew it."""
-        return (
-            purposes.RenewLease() not in busy and report.lease_until - now > self.membership.timings_in_use.lease_s / 2
-        )
+        """Return False while other nodes report their paths, or while this node needs the database for its lease."""
+        timings = self.membership.timings_in_use
+        if self.view.authority.members[self.node].record.suspicion is not None:
+            self._paths_due_at = now  # the coordinator needs the paths to resolve a cut
+        self._paths_due_at = self._paths_due_at or now + paths_turn(self.view, self.node) * timings.heartbeat_s
+        is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
+        return now >= self._paths_due_at and is_lease_safe
 
     def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[purposes.Purpose]) -> None:
         incarnation = self.membership.incarnation
@@ -462,7 +472,9 @@ class ServiceDecisions:
     def _ask(self, request: Request) -> None:
         self._next_id += 1
         self._requests[self._next_id] = request
-        self._outputs.append(StoreRequest(self._next_id, request, PATIENCE[self._unanswered.get(request.purpose, 0)]))
+        is_urgent = request.purpose != purposes.ReportNode("paths")
+        patience = PATIENCE[self._unanswered.get(request.purpose, 0) if is_urgent else -1]
+        self._outputs.append(StoreRequest(self._next_id, request, patience))
 
     def take(self) -> list[Output]:
         """Return the outputs since the last call, and forget them."""
