@@ -91,6 +91,7 @@ nav:
       - reference/type-reference.md
       - reference/faults-in-types.md
   - Explanations:
+      - explanation/size-and-cost.md
       - explanation/weaknesses.md
       - explanation/design.md
       - explanation/quorum.md

@@ -1,6 +1,6 @@
 """Measure clusters of several sizes with real nodes: what an idle node costs, and what a power loss causes.
 
-    sudo .venv/bin/python bench/sizes.py [--nodes 3,4,8,12,24] [--runs 10] [--seconds 20]
+    sudo .venv/bin/python bench/sizes.py [--nodes 3,4,8,12,24] [--runs N] [--seconds 20]
 
 All nodes share the processors of this machine, so a large cluster is slower here than on machines of its own. From four
 nodes on, the last one has no vote. The owner that loses power is in turn the coordinator, a voter, and the last node.
@@ -23,10 +23,11 @@ from figures import exit_status, report, report_runs
 from other_clusters import LIMIT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import MAX_NODES, default_folder
+from quorate.lab.plan import MAX_NODES, LabError, default_folder
 from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
 
 LAB = "sizes"
+TARGET_NODES, TARGET_MS = 12, 3000.0
 CALMING_S = 3.0
 """Seconds after which a node that has started has loaded all its code."""
 
@@ -77,15 +78,24 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
     return lost_ms, stops
 
 
-def measure(nodes: int, runs: int, seconds: float) -> float:
+def measure(nodes: int, runs: int | None, seconds: float) -> float:
     """Report the figures of one size. Return the processor time of the last node, in % of a core."""
+    runs = runs if runs is not None else 10 if nodes == TARGET_NODES else 5
     with cluster_of(nodes) as scenario:
         time.sleep(3 * CALMING_S)
         percent = idle.processor_percent(idle.processes(scenario, f"node{nodes}")[0], seconds)
         report(f"{nodes} real nodes: processor time of the last node", percent, "% of a core")
-        if losses := [power_loss(scenario, turn) for turn in range(runs)]:
-            name, limit_ms = f"{nodes} real nodes: power loss of the owner", 3000 if nodes <= 12 else None
-            report_runs(name, [lost_ms for lost_ms, _ in losses], "ms", worst=limit_ms)
+        name, losses = f"{nodes} real nodes: power loss of the owner", list[tuple[float, list[str]]]()
+        try:
+            for turn in range(runs):
+                losses.append(power_loss(scenario, turn))
+        except LabError as problem:  # this size is too large for the machine, which is a result
+            report(f"{name}, recoveries before one took too long", len(losses), "", runs, larger_is_better=True)
+            print(f"  {problem}")
+        if losses:
+            report_runs(
+                name, [lost_ms for lost_ms, _ in losses], "ms", worst=TARGET_MS if nodes <= TARGET_NODES else None
+            )
             report(f"{name}, other leases that ended", sum(len(stops) for _, stops in losses), "", 0)
     return percent
 
@@ -94,7 +104,7 @@ def main() -> None:
     """Measure the chosen sizes."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--nodes", default="3,4,8,12,24")
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, help=f"default: 10 with {TARGET_NODES} nodes, otherwise 5")
     parser.add_argument("--seconds", type=float, default=20.0)
     options = parser.parse_args()
     sizes = options.nodes.split(",")

@@ -143,8 +143,12 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
 
 
 def command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
-    """Return the command line of `argv`, with one scheduler thread: an idle leader then needs a quarter less time."""
-    return ("/usr/bin/env", "GOMAXPROCS=1", *argv(settings, binary, version))
+    """Return the command line of `argv`, with the settings of Go for a small member.
+
+    With one scheduler thread, an idle leader needs a quarter less time. The earlier collection of garbage saves about
+    half of the memory (decision 0205).
+    """
+    return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *argv(settings, binary, version))
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
