@@ -148,7 +148,7 @@ class SimStore:
             else:
                 self._answer(node, result, made, limit_s)
 
-        def execute_unheard() -> None:
+        def execute_without_answer() -> None:
             if self.reached_by(node):
                 self.execute(guards, writes)
 
@@ -157,7 +157,7 @@ class SimStore:
             self._execute_late(guards, writes, surely=fate == "late")
             self._fail(node, limit_s, made)
         elif (wait_s := self._queue(node, [part * limit_s for part in COPY_AFTER if writes])) > limit_s:
-            self._timeline.at(self._timeline.now + wait_s, execute_unheard)
+            self._timeline.at(self._timeline.now + wait_s, execute_without_answer)
             self._fail(node, limit_s, made)
         else:
             self._later(node, wait_s + self._delay(), execute)
