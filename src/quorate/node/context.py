@@ -92,6 +92,7 @@ class NodeContext:
         self._send: Callable[[channel.ToSentinel], None] | None = None
         self._stepped = asyncio.Event()
         self._steps = 0
+        self._gives_way_until: float | None = None
         self._checked_after = WeakKeyDictionary[asyncio.Task[Any], int]()
         """For each task with regular checks: how many steps the service had taken before its last check."""
         self._began = boot_time_s()
@@ -186,6 +187,8 @@ class NodeContext:
 
     def wake_waiting_tasks(self) -> None:
         """Wake every task that waits for the next step of the service."""
+        if self._gives_way_until is not None and not self._are_leases_at_risk():
+            self._gives_way_until = None
         self._steps += 1
         self._stepped.set()
         self._stepped = asyncio.Event()
@@ -194,14 +197,19 @@ class NodeContext:
         """Wait until the service has finished its next step."""
         await self._stepped.wait()
 
-    async def give_way(self) -> None:
+    async def give_way(self, unless: Callable[[], object] = bool) -> None:
         """Wait while the database is needed for leases or a takeover. Call this before work that is not urgent.
 
-        The wait ends after twice the takeover bound, because a node can stay suspected until a person acts.
+        All waits of one risk end after twice the takeover bound, because a node can stay silent until a person acts.
+        `unless` returns a true value if the work has become urgent.
         """
+        if not self._are_leases_at_risk():
+            return
+        if self._gives_way_until is None:
+            self._gives_way_until = asyncio.get_running_loop().time() + 2 * self.timings.takeover_bound_s
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(2 * self.timings.takeover_bound_s):
-                while self._are_leases_at_risk():
+            async with asyncio.timeout_at(self._gives_way_until):
+                while self._are_leases_at_risk() and not unless():
                     await self.stepped()
 
     def _are_leases_at_risk(self) -> bool:

@@ -97,7 +97,7 @@ def test_damaged_or_foreign_state_is_refused(loop: SentinelLoop, tmp_path: Path)
         "",
         "[]",
         content[:-9],
-        content.replace('"format":1', '"format":2'),
+        content.replace('"format":2', '"format":1'),
         content.replace("Order", "Pace"),
     ):
         path.write_text(wrong)

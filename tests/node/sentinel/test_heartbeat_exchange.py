@@ -243,3 +243,25 @@ def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_n
     for _ in range(8):
         exchange.run(1)
         assert loop.links.silent(exchange.now + exchange.timings.heartbeat_s) == ()
+
+
+@pytest.mark.parametrize("node", [2, 3])
+def test_next_program_of_a_sentinel_still_hears_its_resting_peer(node: int) -> None:
+    exchange = resting(2, 3)
+    exchange.run(25)
+    former, now = exchange.loops[node], exchange.now
+    state = former.state()
+    assert state is not None
+    following = SentinelLoop(node, exchange.timings, session=node, boot_id=str(node), ended="", now=now)
+    following.learn(former.peers, now)
+
+    following.resume(state, now)
+
+    assert following.links.heard(now).keys() == {PEERS[1], PEERS[5 - node]}
+
+
+def test_pair_stops_resting_when_a_large_datagram_is_missing() -> None:
+    exchange = resting(2, 3)
+    exchange.loses = lambda sender, one: (sender, one.node, one.network, one.frame.large) == (3, 2, "a", True)
+    exchange.run(10 * 21)
+    assert exchange.loops[2].networks_to(3, exchange.now)[1] == ("b",)

@@ -93,6 +93,8 @@ class Connection(asyncio.Protocol):
 
     def send(self, headers: Headers, content: bytes, *, more: bool = False) -> None:
         """Send a request. With `more`, the request does not end, because the answers of a watch would end with it."""
+        if self._content and self._transport is not None:  # nobody has read the last answer, which came late
+            self._transport.resume_reading()
         self._stream = self._http.get_next_available_stream_id()
         self._content, self._ended = bytearray(), False
         self._unsent, self._has_more = memoryview(content), more

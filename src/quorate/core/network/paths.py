@@ -184,8 +184,10 @@ class PeerPaths:
             for node, _, path in self._expected()
         )
 
-    def all_carry_large_packets(self) -> bool:
-        """Return True if no path that works loses large packets."""
+    def carry_large_packets(self, node: int) -> bool:
+        """Return True if the last large datagrams of a node have arrived, and no path that works loses such packets."""
+        if any(self._paths[node, network].since_large > LARGE_EVERY for network in self._networks[node]):
+            return False
         return all(path.lost or path.carries_large for path in self._paths.values())
 
     def silent_networks(self, now: float) -> frozenset[str]:

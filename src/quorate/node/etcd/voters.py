@@ -63,7 +63,7 @@ class VoterTask:
             if not (context.leads() or context.view.quorum_spec.kind):
                 checked, pause_s = None, CHECK_INTERVAL_S
                 continue
-            await context.give_way()
+            await context.give_way(unless=self._is_urgent)
             known = self._decision_inputs()
             busy = context.view.authority.pending_voters or context.view.quorum_spec.kind
             is_due = (busy or context.leads()) and loop.time() >= checked_at + CHECK_SELDOM_S
@@ -91,6 +91,11 @@ class VoterTask:
         left = tuple(sorted(_nodes_losing_vote(view)))
         forced = view.forced.revision if view.forced is not None else 0
         return (nodes, facts, up, forced, left, view.quorum.revision if view.quorum else 0, self._context.leads())
+
+    def _is_urgent(self) -> bool:
+        """Return True if a change has begun, or a voter must lose its vote. A node that stops waits only briefly."""
+        view = self._context.view
+        return self._unfinished() or bool(_nodes_losing_vote(view) & view.authority.voters)
 
     def _unfinished(self) -> bool:
         spec = self._context.view.quorum_spec

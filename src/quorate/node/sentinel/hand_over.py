@@ -28,7 +28,7 @@ SOCKETS_LIMIT: Final = 250
 
 The owners of further sockets connect again, and then report everything again.
 """
-FORMAT: Final = 1
+FORMAT: Final = 2
 """The format of the file. A program that knows another format refuses the state, so the former program stays."""
 
 Settings = channel.Peers | channel.Pace | SuspendLimits

@@ -182,7 +182,11 @@ class SentinelLoop:
         self.lease.resume(state.lease)
         self.exchange.sessions.recorded = dict(state.lease.order.members)
         for one in sorted(state.heard, key=lambda one: one.at):
-            self.receive(one.network, one.frame, one.at)
+            frame = one.frame
+            if not frame.acknowledges and self.resting.allows(state.lease.order, frame.message.sender):
+                # The former program has accepted this session. After a rest, its echo is too old to prove that again.
+                frame = frame._replace(envelope=frame.envelope._replace(echo_sent_at=one.at, echo_here=False))
+            self.receive(one.network, frame, one.at)
         self._outputs.clear()  # the former program has answered these datagrams
         self.links.watch(state.lease.order.watched, now)
         self._schedule = HeartbeatSchedule(self.paces, now)
@@ -271,7 +275,7 @@ class SentinelLoop:
     def _let_rest(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         """Let a healthy peer rest for one interval per peer, so that all rests together cost as much as one peer."""
         node, paths = heartbeat.sender.node, self.exchange.paths
-        if self.resting.is_complete(heartbeat, network, self.peers[node], now) and paths.all_carry_large_packets():
+        if self.resting.is_complete(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
             intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to ask
             self.resting.rest(heartbeat.sender, now + intervals * self.paces.of(node).heartbeat_s)
             if not frame.rests:

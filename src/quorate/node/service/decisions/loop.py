@@ -88,7 +88,7 @@ class ServiceDecisions:
         self._claimed_twice: tuple[int, ...] = ()
         self._paths_reported = True
         """True if the database has the paths as they were last measured."""
-        self._paths_due_at = 0.0
+        self._paths_due_at = self._suspected_at = 0.0
         self._outputs: list[Output] = []
         self._requests: dict[int, Request] = {}
         self._unanswered: dict[purposes.Purpose, int] = {}
@@ -406,6 +406,8 @@ class ServiceDecisions:
             return
         incarnation = self.membership.incarnation
         armed_s = report.watchdog_s if report.incarnation == incarnation else 0.0
+        if self.view.authority.members[self.node].record.suspicion is not None:
+            self._suspected_at = now
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
@@ -427,7 +429,7 @@ class ServiceDecisions:
     def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
         """Return False while other nodes report their paths, or while this node needs the database for its lease."""
         timings = self.membership.timings_in_use
-        if self.view.authority.members[self.node].record.suspicion is not None:
+        if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a cut
         self._paths_due_at = self._paths_due_at or now + paths_turn(self.view, self.node) * timings.heartbeat_s
         is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
