@@ -67,6 +67,7 @@ ORDER = st.builds(
     required=PEERS,
     watched=PEERS,
     members=PEERS,
+    may_rest=PEERS,
     unsettled=UNSETTLED,
     up=st.booleans(),
     epoch=st.integers(0),
@@ -86,6 +87,7 @@ HEARD = st.builds(
     boot_id=st.text(max_size=50),
     log=LOG,
     seen_log=LOG,
+    at=TIME,
 )
 REPORT = st.builds(
     Report,
