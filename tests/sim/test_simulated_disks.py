@@ -7,13 +7,21 @@ from in_soak import SEED
 from simulator.replicated_disk.broken import Broken
 from simulator.replicated_disk.world import Violation, World
 
+ONCE_FAILED = (387751374,)
+"""The twin of DRBD gave a new disk only the noted blocks, and so missed those of an interrupted first start."""
+
 
 @pytest.mark.parametrize("runs", [100, pytest.param(4000, marks=pytest.mark.soak)])
 def test_no_acknowledged_write_is_lost_and_both_disks_become_equal(runs: int) -> None:
-    worlds = [World(SEED + number) for number in range(runs)]
+    worlds = list[World]()
 
-    for world in worlds:
-        world.run()
+    for seed in (*ONCE_FAILED, *range(SEED, SEED + runs)):
+        worlds.append(World(seed))
+        try:
+            worlds[-1].run()
+        except Violation as violation:
+            violation.add_note(f"Add {seed} to ONCE_FAILED, and find the cause.")
+            raise
 
     assert sum(len(world.acknowledged) for world in worlds) > 10 * runs
     assert sum(world.choices for world in worlds) > 2 * runs

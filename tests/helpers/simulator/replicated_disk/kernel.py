@@ -172,7 +172,9 @@ class TwinDevice(Device):
             return False, max(newer, key=lambda one: one.is_primary).peer if newer else None
         for one, other in both:
             own = one.disk.ancestry
-            if own.current == JUST_CREATED or other.disk.ancestry.has(own.current):
+            if own.current == JUST_CREATED:  # rules 20 and 30 of `drbd_uuid_compare`
+                return True, one
+            if other.disk.ancestry.has(own.current):
                 return own.current != other.disk.ancestry.base, one
         common = {self.disk.ancestry.base, *self.disk.ancestry.former} - {0}
         losers = [one for one, other in both if one.gives_up and not other.gives_up]
