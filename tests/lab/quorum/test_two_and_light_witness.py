@@ -194,16 +194,23 @@ def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Sc
 
 
 def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Scenario) -> None:
-    """Without its record, nobody may change the votes. Only the coordinator knows that."""
+    """Without its record, the change waits until both nodes have said that they no longer use it. One is too slow."""
     two.until("either may go on alone", lambda: either(two), 90.0)
+    two.cli(1, "cluster", "set", "lease_ms=120000")
+    coordinator = str(two.ask("status")["coordinator"])
+    (other,) = {"node1", "node2"} - {coordinator}
     for node in (1, 2):
         two.lab.storage(node, present=False)
-    two.cli(1, "quorum", "set", "node_majority")
+    for process in ("sentinel", "service"):
+        two.lab.freeze(other, process)
+    two.cli(coordinator, "quorum", "set", "node_majority")
 
     def connect() -> None:
         for node in (1, 2):
             two.lab.storage(node, present=True)
+        two.lab.unfreeze(other)
 
-    solve(Cluster(two), "vote_change_waits", connect, asked=str(two.ask("status")["coordinator"]))
+    solve(Cluster(two), "vote_change_waits", connect, asked=coordinator)
+    two.cli(1, "cluster", "set", "lease_ms=0")
     path = two.lab.plan.quorum_path(two.lab.folder)
     two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout", "30")
