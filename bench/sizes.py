@@ -53,7 +53,8 @@ def cluster_of(nodes: int) -> Iterator[Scenario]:
     try:
         scenario = Scenario(Lab.make(LAB, nodes, "default", namespaces=True), lambda _: None)
         scenario.bring_up()
-        if nodes > 3:
+        time.sleep(nodes / 2)  # the last join keeps the shared processors busy
+        if 3 < nodes <= TARGET_NODES:  # in a larger cluster, all votes were given before the last node came
             scenario.cli(1, "node", "set", f"node{nodes}", "weight=0")
         scenario.make_group(failback=False)
         until_whole(scenario)

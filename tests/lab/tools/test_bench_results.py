@@ -9,6 +9,7 @@ import pytest
 
 from all import BENCHMARKS, FOLDER, run, run_to_keep, stolen_percent
 from comparison import Comparison, Run, compare, page, read, write
+from curves import picture
 from figures import LEFT_OUT, Figure
 from quorate.output.render import plain_lines
 
@@ -125,6 +126,15 @@ def test_benchmark_is_not_kept_if_the_host_has_stolen_its_processor_time() -> No
     }
     made = run_to_keep("here", {"calm": [MOVE], "disturbed": [MOVE]}, stolen)
     assert (list(made.figures), made.stolen_percent) == (["calm"], {"calm": 1.0, "disturbed": 20.0})
+
+
+def test_curve_has_the_newest_value_of_each_size() -> None:
+    def idle(percents: dict[int, float]) -> Run:
+        figures = {f"{n} real nodes: processor time of the last node (% of a core)": one for n, one in percents.items()}
+        return Run(date="", commit="abc", machine="here", figures={"sizes": figures})
+
+    drawn = picture([idle({24: 4.0}), idle({4: 2.0, 24: 9.0})])
+    assert '<polyline points="45,125 355,55"' in drawn
 
 
 def test_every_benchmark_is_run() -> None:
