@@ -44,7 +44,7 @@ def test_average_node_sends_heartbeats_as_if_it_had_less_than_four_peers(nodes: 
 
 @pytest.mark.parametrize(("request_s", "limit_s", "keeps_leases"), [(0.015, 3.5, True), (0.02, 6.0, False)])
 def test_recovery_does_not_keep_a_slow_database_busy(request_s: float, limit_s: float, keeps_leases: bool) -> None:
-    """With 20 ms for each request, the renewals alone need all time of the database. Both cases never recovered."""
+    """If a request takes 20 ms, the renewals alone keep the database fully busy. So leases can end in that case."""
     world, coordinator = settled(12, 7)
     world.store.processor.cost_s = request_s
     for node in world.nodes.values():

@@ -28,8 +28,10 @@ COMMAND_LIMIT_S: Final = 60.0
 RETRY_PAUSE_S: Final = 0.1
 FEW_NODES: Final = 10
 JOIN_PAUSE_S: Final = 0.4
-"""Each node beyond `FEW_NODES` lengthens the pause between two joins by this time. All nodes have work with a new one,
-and here they share their processors."""
+"""The pause between two joins grows by so many seconds for each node above `FEW_NODES`.
+
+A join causes work on every node, and the nodes of a lab share their processors.
+"""
 RUN_LOG: Final = "node.log"
 
 Say = Callable[[str], None]

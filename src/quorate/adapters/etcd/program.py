@@ -143,7 +143,7 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
 
 
 def command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
-    """Return the command line of `argv`, with the settings of Go for a small member.
+    """Return the command line of `argv`, with settings that let etcd use less processor time and memory.
 
     With one scheduler thread, an idle leader needs a quarter less time. The earlier collection of garbage saves about
     half of the memory (decision 0205).

@@ -19,7 +19,7 @@ Pair = tuple[int, int]
 def paths_turn(view: ClusterView, node: int) -> int:
     """Return for how many heartbeat intervals a node waits before it writes which nodes it hears (decision 0269).
 
-    If a node comes or goes, all others write that, and each of them reads all these writes.
+    When a node joins or fails, every other node writes a new report. All nodes must read all these reports.
     """
     return sum(other < node for other in view.nodes) if len(view.nodes) > MAX_VOTERS else 0
 

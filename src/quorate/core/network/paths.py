@@ -185,7 +185,7 @@ class PeerPaths:
         )
 
     def carry_large_packets(self, node: int) -> bool:
-        """Return True if the last large datagrams of a node have arrived, and no path that works loses such packets."""
+        """Return True if no large datagram of `node` is missing, and all working paths carry large packets."""
         if any(self._paths[node, network].since_large > LARGE_EVERY for network in self._networks[node]):
             return False
         return all(path.lost or path.carries_large for path in self._paths.values())
