@@ -251,6 +251,51 @@ async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_calle
         assert (impatient.cancelled(), streams) == (True, [1, 3, next_stream])
 
 
+async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path: Path) -> None:
+    """24 nodes on two cores did nothing but begin handshakes, so no member of the database finished one."""
+    files, server_tls = certificates(tmp_path), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    server_tls.load_cert_chain(files.certificate, files.key)
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        closing(Connections(client_context(files), PATIENCE_S)) as pool,
+    ):
+        listener.settimeout(PATIENCE_S)
+        url = f"https://127.0.0.1:{listener.getsockname()[1]}"
+        impatient = asyncio.create_task(pool.take(url))
+        with (await in_thread(listener.accept))[0] as only:
+            only.settimeout(PATIENCE_S)
+            await in_thread(only.recv, 1, socket.MSG_PEEK)
+            impatient.cancel()
+            await asyncio.wait([impatient])
+
+            taken, served = await asyncio.gather(
+                pool.take(url), in_thread(server_tls.wrap_socket, only, server_side=True)
+            )
+
+            with served:
+                assert taken.is_free
+
+
+async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_time() -> None:
+    """On an overloaded node, this ended the service."""
+    loop, other = asyncio.get_running_loop(), "http://127.0.0.1:1"
+    used = asyncio.Event()
+
+    def fall_silent() -> None:
+        etcd_client.use([url, other], doubtful=[url])
+        used.set()
+
+    def answer(_: int) -> bytes:
+        loop.call_later(PATIENCE_S + 1, fall_silent)
+        leap(PATIENCE_S + 2)
+        return frame(SETTINGS, 0, 0)
+
+    async with http2_server(answer) as url, EtcdClient([url, other]) as etcd_client:
+        with pytest.raises(NoAnswer):
+            await anext(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S))
+    assert used.is_set()
+
+
 class PausedTransport(asyncio.Transport):
     """Sends nothing, and notes if the connection wants to receive."""
 

@@ -158,7 +158,8 @@ class EtcdClient:
         self._doubtful = frozenset(endpoint.rstrip("/") for endpoint in doubtful)
         for wait in [wait for wait, endpoint in self._waits.items() if self._is_doubtful(endpoint)]:
             del self._waits[wait]
-            wait.reschedule(0.0)
+            if not wait.expired():
+                wait.reschedule(0.0)
 
     def _is_doubtful(self, endpoint: str) -> bool:
         """Return True if another endpoint should be asked instead of this one."""

@@ -15,6 +15,7 @@ from urllib.parse import unquote, urlsplit
 
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection, Headers
+from quorate.runtime.tasks import start_task
 
 CONNECT_S = 0.25
 """The time limit for making one connection, handshake included, in seconds, if no profile says another one."""
@@ -27,6 +28,9 @@ LATE_ANSWER_S = 2.0
 
 A handshake costs as much as several requests. So a slow member would get slower with each request that it answers late.
 """
+
+LATE_HANDSHAKE_S = 4.0
+"""A handshake goes on for so many more seconds if its caller gives up. Otherwise a busy member would finish none."""
 
 _PREFIX_BYTES = 5
 """gRPC puts one byte for the compression, which is never used, and the length before each message."""
@@ -43,12 +47,16 @@ class Connections:
         """The connections that wait for a request, with the time of their last request and their endpoints."""
         self._late: dict[Connection, tuple[str, asyncio.TimerHandle]] = {}
         """The connections whose callers have given up, each with its endpoint, and the end of its wait."""
+        self._handshakes: dict[asyncio.Task[Connection], str] = {}
+        """The endpoint of each handshake whose caller has given up."""
         if tls is not None:
             tls.set_alpn_protocols(["h2"])
 
     def close(self) -> None:
         """Close all connections. Their requests end with an error."""
         self._is_closed = True
+        for opening in [one for one in self._handshakes if one.cancel()]:
+            del self._handshakes[opening]
         for connection in tuple(self._late):
             self._end_wait(connection)
         for connection in (*self._used, *(connection for *_, connection in self._unused)):
@@ -67,15 +75,48 @@ class Connections:
                     self._used.add(connection)
                     return connection
                 connection.close()
-        address = urlsplit(endpoint)
-        tls = self._tls if address.scheme == "https" else None
         try:
             async with asyncio.timeout(min(limit_s, self.connect_s)):
-                connection = await Connection.open(address.hostname or "", address.port or 0, tls)
+                connection = await self._connect(endpoint)
         except OSError as error:  # also a TLS error, and the end of the time
             raise NotSent(describe_error(error)) from error
         self._used.add(connection)
         return connection
+
+    async def _connect(self, endpoint: str) -> Connection:
+        """Wait for a handshake that another caller has left, or else make a new connection. Raises OSError."""
+        reached = asyncio.Event()
+        if opening := next((one for one, other in self._handshakes.items() if other == endpoint), None):
+            del self._handshakes[opening]
+            reached.set()
+        else:
+            opening = start_task(self._open(endpoint, reached), "connection to etcd", raises=OSError)
+            opening.add_done_callback(self._end_handshake)
+        try:
+            await asyncio.wait([opening])
+        except asyncio.CancelledError:
+            if opening.done():
+                self._keep_opened(endpoint, opening)
+            elif reached.is_set() and not self._is_closed:
+                self._handshakes[opening] = endpoint
+            else:
+                opening.cancel()  # the kernel would repeat a lost packet only after a second
+            raise
+        return opening.result()
+
+    async def _open(self, endpoint: str, reached: asyncio.Event) -> Connection:
+        address = urlsplit(endpoint)
+        tls = self._tls if address.scheme == "https" else None
+        async with asyncio.timeout(self.connect_s + LATE_HANDSHAKE_S):
+            return await Connection.open(address.hostname or "", address.port or 0, tls, reached)
+
+    def _end_handshake(self, opening: asyncio.Task[Connection]) -> None:
+        if endpoint := self._handshakes.pop(opening, ""):
+            self._keep_opened(endpoint, opening)
+
+    def _keep_opened(self, endpoint: str, opening: asyncio.Task[Connection]) -> None:
+        if not opening.cancelled() and opening.exception() is None:
+            self._keep_if_free(endpoint, opening.result())
 
     def give_back(self, endpoint: str, connection: Connection) -> None:
         """Keep a connection for further requests, if its request has ended or ends soon."""
@@ -124,21 +165,21 @@ class Connections:
     async def _exchange(
         self, endpoint: str, headers: Headers, content: bytes, limit_s: float
     ) -> tuple[Mapping[str, str], bytes]:
-        ends_at = asyncio.get_running_loop().time() + limit_s
+        began_at = asyncio.get_running_loop().time()
         connection = await self.take(endpoint, limit_s)
         try:
-            async with asyncio.timeout_at(ends_at):
+            async with asyncio.timeout_at(began_at + limit_s):
                 connection.send(headers, content)
                 answer = await connection.read_all()
                 return connection.headers, answer
         except OSError as error:
-            self._close_unused(endpoint)  # only a new connection proves that the member is there
+            self._close_unused(endpoint, began_at)  # only a newer answer proves that the member is there
             raise NoAnswer(describe_error(error)) from error
         finally:
             self.give_back(endpoint, connection)
 
-    def _close_unused(self, endpoint: str) -> None:
-        for unused in [unused for unused in self._unused if unused[1] == endpoint]:
+    def _close_unused(self, endpoint: str, before: float) -> None:
+        for unused in [unused for unused in self._unused if unused[1] == endpoint and unused[0] <= before]:
             self._unused.remove(unused)
             unused[2].close()
 

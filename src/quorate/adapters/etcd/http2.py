@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Mapping, Sequence
-from typing import Final, Self, cast
+from typing import Final, cast
 
 from h2.config import H2Configuration
 from h2.connection import H2Connection
@@ -68,13 +68,17 @@ class Connection(asyncio.Protocol):
         self._has_more = False
 
     @classmethod
-    async def open(cls, host: str, port: int, tls: ssl.SSLContext | None) -> Self:
-        """Connect to a server. Raises OSError.
+    async def open(cls, host: str, port: int, tls: ssl.SSLContext | None, reached: asyncio.Event) -> Connection:
+        """Connect to a server. `reached` is set when its machine has answered, before the handshake. Raises OSError.
 
         With `tls`, the server must prove that it is `host`, and `tls` must offer the protocol h2.
         """
-        loop = asyncio.get_running_loop()
-        _, made = await loop.create_connection(cls, host, port, ssl=tls)
+
+        def make() -> Connection:
+            reached.set()
+            return cls()
+
+        _, made = await asyncio.get_running_loop().create_connection(make, host, port, ssl=tls)
         return made
 
     @property
