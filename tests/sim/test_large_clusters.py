@@ -56,6 +56,17 @@ def test_recovery_does_not_keep_a_slow_database_busy(request_s: float, limit_s: 
     assert world.counts[15, "resume"] == world.counts[15, "suspend"]
 
 
+def test_loss_of_a_node_keeps_only_the_coordinator_busy() -> None:
+    world, coordinator = settled(8, 3)
+    lost = max(world.nodes.keys() - {coordinator})
+    world.nodes[lost].power_off()
+    world.run(until=world.now + DEFAULT.takeover_bound_s / 2)
+
+    busy = {n for n, node in world.nodes.items() if n != lost and (loop := node.service.loop) and loop.needs_step(0.0)}
+
+    assert busy == {coordinator}
+
+
 @pytest.mark.parametrize("unable", [1, 2])
 def test_next_node_takes_over_if_the_first_candidates_do_not_reach_the_database(unable: int) -> None:
     world, coordinator = settled(5, 5)

@@ -27,14 +27,24 @@ READY_LIMIT_S: Final = 30.0
 COMMAND_LIMIT_S: Final = 60.0
 RETRY_PAUSE_S: Final = 0.1
 FEW_NODES: Final = 10
-JOIN_PAUSE_S: Final = 0.4
-"""The pause between two joins grows by so many seconds for each node above `FEW_NODES`.
-
-A join causes work on every node, and the nodes of a lab share their processors.
-"""
+"""Each further node joins only when the processors have time again, because a join causes work on every node."""
+FREE_CORES: Final = 0.3
 RUN_LOG: Final = "node.log"
 
 Say = Callable[[str], None]
+
+
+def wait_for_processors() -> None:
+    """Wait until `FREE_CORES` of this computer were idle for a second, but not longer than `READY_LIMIT_S`."""
+
+    def idle_s() -> float:
+        return float(Path("/proc/uptime").read_text().split()[1])
+
+    for _ in range(int(READY_LIMIT_S)):
+        before_s = idle_s()
+        time.sleep(1.0)
+        if idle_s() - before_s >= FREE_CORES:
+            return
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +74,8 @@ class Recipe:
             properties.append("default_network_role=none")  # no heartbeats on the networks for storage and control
         self.run_with_retries(first, "cluster", "set", *properties)
         for running, machine in enumerate(others, 1):
-            time.sleep(JOIN_PAUSE_S * max(0, running - FEW_NODES))
+            if running >= FEW_NODES:
+                wait_for_processors()
             self.join(machine, self.token(first))
             self.run(machine)
         if self.plan.quorum == "directory":

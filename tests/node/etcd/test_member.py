@@ -139,7 +139,10 @@ def test_only_the_newest_folders_of_removed_voting_members_are_kept(tmp_path: Pa
 
 
 @pytest.mark.etcd
-async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("voters", "expected"), [(0, [*range(9), 29, 40]), (MAX_VOTERS, [])])
+async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(
+    tmp_path: Path, voters: int, expected: list[int]
+) -> None:
     asked_in, steps = list[int](), itertools.count(1)
 
     class Counting(GivenContext):
@@ -163,7 +166,8 @@ async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(tmp_path
     with running_members(tmp_path, ["other"]) as members:
         async with EtcdClient(members.client_urls("other")) as etcd_client:
             context = Counting(root=tmp_path, etcd_client=etcd_client, settings=Settings(etcd="/opt/etcd"))
-            context.view.apply(Position(1, 5), [Change(f"{keys.SPEC_NODE}1", encode(spec(1, votes=0)), 5)])
+            nodes = [spec(node, votes=int(node > 1)) for node in range(1, voters + 2)]
+            context.view.apply(Position(1, 5), [Change(f"{keys.SPEC_NODE}{n.node}", encode(n), 5) for n in nodes])
             with pytest.raises(asyncio.CancelledError):
                 await LocalMember(context, may_vote, may_start, lambda: None).run()
-    assert asked_in == [*range(9), 29, 40]
+    assert asked_in == expected

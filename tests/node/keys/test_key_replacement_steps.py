@@ -13,6 +13,7 @@ from quorate.adapters import pki
 from quorate.control.cluster.replace_keys import replace_keys
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.queries.status import cluster_status
+from quorate.core.authority.messages import Heard, Peer
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
@@ -40,6 +41,7 @@ class Nodes:
         self.off: set[int] = set()
         self.evicted: set[int] = set()
         self.restarts: list[int] = []
+        self.askers: set[int] = set()
         self.crashes: set[tuple[int, KeyFact]] | None = None
         """The steps after which a service crashed before it could report them. None: no service crashes."""
         self.evicted_nodes: list[int] = []
@@ -55,6 +57,7 @@ class Nodes:
 
     def _part(self, node: int) -> KeyReplacementTask:
         async def ask(spec: NodeSpec) -> KeysAnswer | None:
+            self.askers.add(node)
             if spec.node in self.off:
                 return None
             if node in self.evicted:
@@ -174,6 +177,22 @@ async def test_node_follows_newer_keys_of_most_other_nodes_although_a_database_a
     nodes.off = set()
     await nodes.parts[3].check_absent_nodes()
     assert key_files.read_keys(nodes.folders[3]) == key_files.read_keys(nodes.folders[1])
+
+
+async def test_only_the_coordinator_asks_a_minority_that_is_down(nodes: Nodes) -> None:
+    await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
+    for node in (1, 2):
+        await nodes.parts[node].check_absent_nodes()
+    assert nodes.askers == {1}
+
+
+async def test_node_that_hears_most_others_asks_for_no_keys_while_the_database_is_silent(nodes: Nodes) -> None:
+    for node, peers in ((1, (2, 3)), (2, (1,))):
+        nodes.contexts[node].heard_nodes = [
+            Heard(Peer(peer, "a"), 1, up=True, acting=False, silent=False) for peer in peers
+        ]
+        await nodes.parts[node].check(silent=True)
+    assert nodes.askers == {2}
 
 
 async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from quorate.core.authority.timings import Timings
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.votes import MAX_VOTERS
 
@@ -16,12 +17,15 @@ Pair = tuple[int, int]
 """Two nodes, of which the first does not hear the second."""
 
 
-def paths_turn(view: ClusterView, node: int) -> int:
-    """Return for how many heartbeat intervals a node waits before it writes which nodes it hears (decision 0269).
+def paths_turn_s(view: ClusterView, node: int, timings: Timings) -> float:
+    """Return how many seconds a node waits before it writes which nodes it hears (decision 0269).
 
-    When a node joins or fails, every other node writes a new report. All nodes must read all these reports.
+    When a node joins or fails, every other node writes a new report. All nodes must read all these reports. So in
+    a large cluster, the reports come one after the other, and only when a takeover is over.
     """
-    return sum(other < node for other in view.nodes) if len(view.nodes) > MAX_VOTERS else 0
+    if len(view.nodes) <= MAX_VOTERS:
+        return 0.0
+    return 2 * (timings.takeover_bound_s + sum(other < node for other in view.nodes) * timings.heartbeat_s)
 
 
 def find_blocked_pairs(view: ClusterView) -> frozenset[Pair]:

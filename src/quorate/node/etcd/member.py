@@ -45,7 +45,7 @@ A learner needs about that long to get all data. etcd changes its members only a
 EAGER_CHECKS = 10
 SELDOM_EVERY = 30
 """A node that gets no vote checks `EAGER_CHECKS` times after each change that matters, and then only in one of so
-many steps. Each check is an entry in the log of all members, and a cluster can have 57 such nodes."""
+many steps. Each check is an entry in the log of all members."""
 
 ARCHIVED_KEPT = 3
 """How many data folders of removed members are kept. Each folder may be as large as the whole database."""
@@ -199,7 +199,7 @@ class LocalMember:
         while True:
             idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
             known, inputs, is_under_way = self._view.nodes.get(self._identity.node), self._inputs(), False
-            is_due = idle_steps < EAGER_CHECKS or idle_steps % SELDOM_EVERY == 0
+            is_due = (idle_steps < EAGER_CHECKS or idle_steps % SELDOM_EVERY == 0) and self._has_work()
             if is_due and known is not None and (known.record.vote_pending or not known.record.votes):
                 if not self._is_place_free():
                     await self._context.give_way()
@@ -218,6 +218,12 @@ class LocalMember:
         known = self._view.nodes.get(self._identity.node)
         has_room = len(self._view.authority.voters) < MAX_VOTERS
         return known is None or known.record.vote_pending or (bool(known.record.weight) and has_room)
+
+    def _has_work(self) -> bool:
+        """Return True if this node may get a member, or must clean up after one."""
+        return (
+            self._is_place_free() or bool(self._view.node_intent(self._identity.node).rebuild) or self.data_dir.exists()
+        )
 
     def _inputs(self) -> object:
         """Return what must change before this node asks for the members again. A failover frees no vote."""

@@ -51,7 +51,7 @@ CHECK_INTERVAL_S: Final = 0.3
 SILENT_S: Final = 3.0
 """If the database has not answered for 3 s, the node asks other nodes for newer keys."""
 ASKED_MOST: Final = 5
-"""The most nodes that one node asks for keys at the same time. While the database does not answer, every node asks."""
+"""The most nodes that one node asks for keys at the same time."""
 ASK_S: Final = 2.0
 """Seconds after which a node asks other nodes for newer keys again."""
 ASK_ABSENT_S: Final = 5.0
@@ -133,7 +133,8 @@ class KeyReplacementTask:
     async def check_absent_nodes(self) -> None:
         """Get newer keys from the nodes that are down, if most other nodes have them. Raises OSError and Damaged."""
         absent = [spec.node for spec in self._context.nodes() if spec.node not in self._view.authority.up()]
-        if absent and self._view.nodes:
+        # The keys of a minority would only cause a warning, and that of one node is enough.
+        if absent and self._view.nodes and (2 * len(absent) >= len(self._view.nodes) or self._context.leads()):
             await self._fetch(absent, works=True)
 
     async def check(self, *, silent: bool) -> None:
@@ -142,7 +143,9 @@ class KeyReplacementTask:
         `silent` is True if the database does not answer.
         """
         if silent:
-            await self._fetch()
+            # Heartbeats prove that the keys fit. Each question costs a handshake.
+            if 2 * len({one.peer.node for one in self._context.heard() if not one.silent}) < len(self._context.nodes()):
+                await self._fetch()
             return
         if self._context.leads():
             await self._record_next_step()

@@ -431,7 +431,9 @@ class SentinelLoop:
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
         _, whole_networks = self.networks_to(coordinator, now)
-        return {*(newest.mutual if newest else ()), *whole_networks, *self.links.heard(now), self.lease.phase}
+        reached = {coordinator, *(newest.mutual if newest else ())}
+        heard = (peer for peer in self.links.heard(now) if peer.node in reached)  # one loss must count only once
+        return {*reached, *whole_networks, *heard, self.lease.phase}
 
     def _send_to(self, nodes: Sequence[int], now: float, *, is_regular: bool) -> None:
         beat, newest = None, max(self._serials.values(), default=0)

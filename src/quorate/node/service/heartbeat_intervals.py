@@ -41,5 +41,6 @@ class HeartbeatIntervals:
             {
                 node: (round(pace.heartbeat_s * 1000, 3), round(pace.suspicion_s * 1000, 3))
                 for node, pace in sorted(paces.by_node.items())
+                if pace != paces.base  # otherwise, each join would change the timings, and end all rests twice
             },
         )

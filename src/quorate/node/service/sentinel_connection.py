@@ -42,14 +42,15 @@ class SentinelConnection:
         """Send a message to the sentinel, without waiting until the sentinel has read it."""
         self._writer.write(channel.encode(message))
 
-    async def messages(self) -> AsyncIterator[channel.ToService]:
-        """Yield the messages of the sentinel until it closes the connection. Raises BadLine."""
+    async def messages(self) -> AsyncIterator[tuple[channel.ToService, bool]]:
+        """Yield each message of the sentinel, and if no newer one has arrived, until it closes. Raises BadLine."""
         lines = channel.Lines()
         while data := await self._reader.read(1 << 16):
-            for message in lines.feed(data):
+            arrived = lines.feed(data)
+            for message in arrived:
                 match message:
                     case Report() | channel.StopNode() | channel.Processes() | channel.Paths() | channel.StateCopied():
-                        yield message
+                        yield message, message is arrived[-1]
                     case _:
                         raise channel.BadLine(
                             f"the sentinel sent {type(message).__name__}, which only the service may send"
@@ -80,11 +81,12 @@ class SentinelMessages(LocalValue):
 
         The service must end, because the sentinel starts another one.
         """
-        async for message in connection.messages():
+        async for message, is_newest in connection.messages():
             match message:
                 case Report():
                     self._reported(message)
-                    self.run_loop.look()
+                    if is_newest:  # a service that is behind would never catch up with a step for each report
+                        self.run_loop.look()
                     continue
                 case channel.StopNode():
                     self.run_loop.spawn(self.shutdown.run())

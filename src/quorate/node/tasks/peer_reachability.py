@@ -13,14 +13,15 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.blocked_heartbeats import BlockedPairTimers, paths_turn
+from quorate.core.network.blocked_heartbeats import BlockedPairTimers, paths_turn_s
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_MEMBERS_EVERY: Final = 5
-"""The database members of all voters are checked only in every fifth check of the other nodes."""
+RAREST_CHECK: Final = 30
+"""The database members of all voters are asked only in one of 5 to 30 checks: the more nodes ask, the less often."""
 MAX_MISSES: Final = 3
 FACT_DELAY_S: Final = 1.0
 """Seconds until a node has certainly written into the database which nodes it hears."""
@@ -64,7 +65,7 @@ class PeerReachabilityTask:
     async def look(self) -> None:
         """Check the other nodes once, and write the results into the replica."""
         view, timings = self._view, self._context.timings
-        last_turn_s = paths_turn(view, max(view.nodes, default=0)) * timings.heartbeat_s
+        last_turn_s = paths_turn_s(view, max(view.nodes, default=0), timings)
         view.blocked_pairs = self._silence.look(
             view, boot_time_s(), timings.takeover_bound_s + last_turn_s + FACT_DELAY_S
         )
@@ -72,7 +73,7 @@ class PeerReachabilityTask:
         answers = await asyncio.gather(*(self._serves(node) for node in asking))
         view.unadmitted_members = frozenset(node for node, serves in zip(asking, answers, strict=True) if serves)
         self._checks += 1
-        if self._checks % CHECK_MEMBERS_EVERY == 0:
+        if self._checks % min(max(CHECK_MEMBERS_EVERY, len(view.nodes)), RAREST_CHECK) == 0:
             await self._context.give_way()
             await self._check_members()
 

@@ -26,13 +26,12 @@ from quorate.core.membership.admission_rules import barred
 from quorate.core.membership.expulsion_limit import left
 from quorate.core.membership.quarantine import failure_count_transaction
 from quorate.core.membership.versions import functional_level
-from quorate.core.network.blocked_heartbeats import paths_turn
+from quorate.core.network.blocked_heartbeats import paths_turn_s
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.suspend_limits import OwnLimits, note_suspended
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.membership import MemberRecord
 from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
@@ -162,6 +161,8 @@ class ServiceDecisions:
             case purposes.ReportReplica():
                 assert isinstance(request, CommitRequest)
                 self._replicas.answered(purpose.resource, request, outcome)
+            case purposes.ReportNode("paths"):
+                self._paths_due_at = 0.0  # a further report waits for a turn of its own
             case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
                 pass  # the watch of the database shows the result
 
@@ -325,12 +326,11 @@ class ServiceDecisions:
         if self._coordinator.next_check_s is not None:
             deadlines.append(now + max(0.0, self._coordinator.next_check_s - self._wall_s()))
         deadlines += [due for due in (step.deadline, self._next_reset_at) if due is not None]
-        if (report_at := self._own_lapses.due_at) is not None and report_at > now:
-            deadlines.append(report_at)
+        deadlines += [due for due in (self._own_lapses.due_at, self._paths_due_at) if due is not None and due > now]
         self._due = now if self._repeat_step else min(deadlines, default=None)
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
-        self._settled = report.lasting() if self._has_nothing_to_do(report) else None
+        self._settled = report.lasting() if self._has_nothing_to_do(report, now) else None
         if self._settled is not None:
             self._unanswered.clear()
 
@@ -348,8 +348,8 @@ class ServiceDecisions:
             return True
         return self._due is not None and self._due <= now
 
-    def _has_nothing_to_do(self, report: Report) -> bool:
-        """Return True if no node is suspected, and this service waits for nothing.
+    def _has_nothing_to_do(self, report: Report, now: float) -> bool:
+        """Return True if this service waits for nothing.
 
         Otherwise, some rules measure time, and need a step in each heartbeat interval.
         """
@@ -357,21 +357,21 @@ class ServiceDecisions:
         return (
             self.is_up
             and self.hosts_ready
-            and self._paths_reported
+            and (self._paths_reported or now < self._paths_due_at)
             and not (self._outputs or self._requests or self._group_owner.has_facts or view.touched or view.touched_all)
-            and not (report.silent or authority.joins or self.membership.leaving or self.membership.gives_up)
+            and not (report.silent or self.membership.leaving or self.membership.gives_up)
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
-            and authority.members.keys() >= authority.listed.keys()
-            and all(self._is_calm(one.record) for one in authority.members.values())
+            and all(map(self._is_calm, {*authority.listed, *authority.members, *authority.joins}))
         )
 
-    def _is_calm(self, member: MemberRecord) -> bool:
-        """Return True if this node has nothing to do about a node. One that is down concerns only the coordinator."""
-        if member.state == "up":
-            return member.suspicion is None
-        coordinator = self.view.authority.coordinator
-        return coordinator is not None and coordinator.record.node not in (self.node, member.node)
+    def _is_calm(self, node: int) -> bool:
+        """Return True if this node has nothing to do about a node. Only the coordinator admits and declares down."""
+        authority = self.view.authority
+        if authority.coordinator and len({self.node, node, authority.coordinator.record.node}) == 3:
+            return True
+        known = authority.members.get(node)
+        return bool(known and known.record.state == "up" and not known.record.suspicion and node not in authority.joins)
 
     def _touched(self, now: float, *, newly_leading: bool) -> set[str]:
         """Return the groups to check: those that changed or are due, or all if a role or the lease has changed."""
@@ -431,7 +431,7 @@ class ServiceDecisions:
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a cut
-        self._paths_due_at = self._paths_due_at or now + paths_turn(self.view, self.node) * timings.heartbeat_s
+        self._paths_due_at = self._paths_due_at or now + paths_turn_s(self.view, self.node, timings)
         is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
         return now >= self._paths_due_at and is_lease_safe
 
