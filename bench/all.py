@@ -53,11 +53,13 @@ class Benchmark:
     quick: str = ""
     curve: tuple[str, ...] = ()
     """The options of further runs, which give the points of a curve. The short version leaves them out."""
+    usual: str = ""
+    """The options of the version that is not short, if the program alone would run for too long."""
 
     def commands(self, *, quick: bool) -> Iterator[str]:
         """Return the name with its options, once for each profile."""
         for profile in self.profiles or ("",):
-            words = (self.name, f"--profile {profile}" if profile else "", self.quick if quick else "")
+            words = (self.name, f"--profile {profile}" if profile else "", self.quick if quick else self.usual)
             yield " ".join(word for word in words if word)
         yield from (f"{self.name} {options}" for options in self.curve if not quick)
 
@@ -78,12 +80,18 @@ BENCHMARKS: Final = (
     Benchmark("idle", 15, BOTH, "--seconds 10"),
     Benchmark("sizes", 40, quick="--nodes 4,12 --runs 3 --seconds 10"),
     Benchmark("cold_start", 15, BOTH, "--runs 1"),
-    Benchmark("many_groups", 15, ("fast",), curve=tuple(f"--profile default --groups {n}" for n in (10, 100, 1000))),
+    Benchmark(
+        "many_groups",
+        15,
+        ("fast",),
+        "--runs 1",
+        curve=tuple(f"--profile default --groups {n}" for n in (10, 100, 1000)),
+    ),
     Benchmark("programs", profiles=("fast",), quick="--programs 50"),
     Benchmark("disks_and_addresses", quick="--addresses 50 --runs 1"),
     Benchmark("outages", 30, BOTH, "--runs 3"),
     Benchmark("replicated_database", 40, BOTH, "--runs 3"),
-    Benchmark("replicated_disk", 90, quick="--failures 3"),
+    Benchmark("replicated_disk", 90, quick="--failures 3", usual="--failures 5 --only power-of-the-primary"),
     Benchmark("network_loss", profiles=("fast",), quick="--runs 2"),
     Benchmark("silences", 15, ("default",), "--seconds 2,10 --programs 50"),
     Benchmark("recorded", 15, ("default",)),
@@ -91,8 +99,8 @@ BENCHMARKS: Final = (
     Benchmark("light_witness", 15, ("fast",), "--runs 1"),
     Benchmark("shares", 20, ("fast",), "--runs 2"),
     Benchmark("overload", profiles=("default",), quick="--nodes 3 --seconds 10"),
-    Benchmark("upgrade", 60, ("default",), "--count 3"),
-    Benchmark("process_failures", 40, ("fast",), "--count 6"),
+    Benchmark("upgrade", 60, ("default",), "--count 3", usual="--count 9"),
+    Benchmark("process_failures", 40, ("fast",), "--count 6", usual="--count 19"),
     Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50"),
     Benchmark("keepalived", quick="--runs 2"),
     Benchmark("patroni", 30, ("default", "shortest"), "--runs 1"),

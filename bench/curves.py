@@ -14,7 +14,7 @@ from figures import shown
 PICTURE: Final = Path(__file__).parent.parent / "docs/images/sizes.svg"
 CURVES: Final = (
     ("Idle node, in % of a core", "nodes", r"(\d+) real nodes: processor time of the last node "),
-    ("Longest outage after a power loss, in ms", "nodes", r"(\d+) real nodes: power loss of the owner, worst "),
+    ("Longest outage after a power loss, in ms", "nodes", r"(\d+) real nodes: power loss .*\[default\], worst "),
     ("Start of all groups, in s", "groups", r"(\d+) groups: all started \[default\]"),
     (
         "Takeover of a third of the groups, in s",

@@ -12,11 +12,14 @@ import argparse
 import os
 import sys
 import time
+from collections.abc import Mapping
 from pathlib import Path
 
+import bare_heartbeats
 import many_groups
 from figures import exit_status, report
 from quorate.adapters.process.proc import stat_fields
+from quorate.core.authority.timings import PROFILES
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_folder
@@ -59,9 +62,15 @@ def processes(scenario: Scenario, name: str) -> tuple[list[int], list[int]]:
 
 def processor_percent(pids: list[int], seconds: float) -> float:
     """Return how much processor time these processes use, in % of one core."""
-    before_s, began_s = sum(map(cpu_s, pids)), time.monotonic()
+    return processor_percents({"all": pids}, seconds)["all"]
+
+
+def processor_percents(parts: Mapping[str, list[int]], seconds: float) -> dict[str, float]:
+    """Return the same as `processor_percent` for several lists of processes, which are measured at the same time."""
+    before_s, began_s = {name: sum(map(cpu_s, pids)) for name, pids in parts.items()}, time.monotonic()
     time.sleep(seconds)
-    return 100 * (sum(map(cpu_s, pids)) - before_s) / (time.monotonic() - began_s)
+    took_s = time.monotonic() - began_s
+    return {name: 100 * (sum(map(cpu_s, pids)) - before_s[name]) / took_s for name, pids in parts.items()}
 
 
 def main() -> None:
@@ -79,11 +88,16 @@ def main() -> None:
         scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
         scenario.make_group()
-        time.sleep(3.0)
-        profile, percent = options.profile, dict[str, float]()
+        time.sleep(10.0)
+        profile, roles = options.profile, processes_by_role(processes(scenario, "node3")[0])
+        percent = processor_percents({**roles, **{n: processes(scenario, n)[0] for n in NODES}}, options.seconds)
+        for role in ("etcd", "sentinel", "service"):
+            report(f"node3 (idle) [{profile}]: processor time of {role}", percent[role], "% of a core")
+        with bare_heartbeats.running(PROFILES[profile].heartbeat_s) as bare:
+            floor = processor_percent(bare, options.seconds) / len(bare)
+        report(f"bare heartbeats in Python [{profile}]", floor, "% of a core")
         for node, what in NODES.items():
             pids, sentinel = processes(scenario, node)
-            percent[node] = processor_percent(pids, options.seconds)
             name = f"{node} ({what}) [{profile}]"
             report(f"{name}: processor time", percent[node], "% of a core", PROCESSOR_PERCENT[profile])
             report(f"{name}: resident memory", sum(map(resident_mb, pids)), "MB", 180)
@@ -94,8 +108,9 @@ def main() -> None:
         many_groups.create(scenario, options.groups)
         many_groups.start(scenario, options.groups)
         time.sleep(10.0)
+        with_groups = processor_percents({node: processes(scenario, node)[0] for node in NODES}, options.seconds)
         for node, what in NODES.items():
-            more = processor_percent(processes(scenario, node)[0], options.seconds) - percent[node]
+            more = with_groups[node] - percent[node]
             name = f"{node} ({what}) [{profile}]: additional processor time with {options.groups} online groups"
             report(name, more, "% of a core", GROUPS_PERCENT)
     finally:

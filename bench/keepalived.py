@@ -1,6 +1,6 @@
 """Measure keepalived on three lab machines, for comparison with Quorate. Prints one line per figure.
 
-    sudo .venv/bin/python bench/keepalived.py [--runs 10]
+    sudo .venv/bin/python bench/keepalived.py [--runs 5]
 
 Each figure has the name that it has in `outages.py`. keepalived only moves the address, so the web server runs on all
 nodes all the time. keepalived sends an advertisement and checks the web server every second. It has no quorum and no
@@ -74,7 +74,7 @@ def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
 def main() -> None:
     """Measure each kind of fault."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, default=5)
     options = parser.parse_args()
     require("keepalived", ("keepalived",), "keepalived")
     with machines(LAB) as scenario:

@@ -1,6 +1,6 @@
 """Measure how long it takes to start many groups of one resource each, and to take over a third of them.
 
-    sudo .venv/bin/python bench/many_groups.py [--groups 500] [--profile fast|default] [--viewers]
+    sudo .venv/bin/python bench/many_groups.py [--groups 500] [--profile fast|default] [--runs 5] [--viewers]
 
 Each of three nodes has a third of the groups. A start begins with the first of the requests that bring the groups
 online, 100 groups in each request. A takeover begins when a node loses power. With `--viewers`, both other nodes
@@ -13,14 +13,17 @@ from __future__ import annotations
 
 import argparse
 import sys
+import time
+from statistics import median
 
 from figures import exit_status, report
 from quorate.api.caller_limits import THREADS_OF_ROLE
 from quorate.control.execution.access import Role
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster_start import wait_for_processors
 from quorate.lab.plan import default_folder
-from quorate.lab.scenario import Scenario
+from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.runtime.clock import boot_time_s
 
 LAB = "bench"
@@ -56,6 +59,10 @@ START = f"""{SEND}
 send([ChangeRequest(path=f"/v1/groups/g{{name}}/start") for name in names])
 """
 
+MOVE_BACK = f"""{SEND}
+send([ChangeRequest(path=f"/v1/groups/g{{name}}/move", body=dict(to="node2")) for name in names[1::{NODES}]])
+"""
+
 ASK = f"""
 import contextlib, threading
 from quorate.client import CallFailed, open_cluster
@@ -78,6 +85,7 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--groups", type=int, default=500)
     parser.add_argument("--profile", default="fast")
+    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--viewers", action="store_true")
     chosen = parser.parse_args()
     folder = default_folder(LAB)
@@ -86,12 +94,12 @@ def main() -> None:
     scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
-        measure(scenario, chosen.groups, chosen.profile, viewers=chosen.viewers)
+        measure(scenario, chosen.groups, chosen.profile, chosen.runs, viewers=chosen.viewers)
     finally:
         clear(folder)
 
 
-def measure(scenario: Scenario, groups: int, profile: str, *, viewers: bool) -> None:
+def measure(scenario: Scenario, groups: int, profile: str, runs: int, *, viewers: bool) -> None:
     """Create and start the groups, switch a node off, and report the times from the logs."""
     report(f"{groups} groups: all created [{profile}]", create(scenario, groups), "s")
     report(f"{groups} groups: all started [{profile}]", start(scenario, groups), "s", STARTED_S)
@@ -102,6 +110,30 @@ def measure(scenario: Scenario, groups: int, profile: str, *, viewers: bool) -> 
         scenario.until("forecasts are answered", lambda: "answered" in log.read_text(), LIMIT_S)
         profile += ", with viewers"
     lost = len(range(1, groups, NODES))
+    times = [take_over(scenario, lost)]
+    for _ in range(runs - 1):
+        scenario.lab.power_on(2, program=PROGRAM)
+        scenario.until("three nodes vote", lambda: scenario.all_vote(NODES), LIMIT_S)
+        time.sleep(2.0)
+        move_back(scenario, groups, lost)
+        times.append(take_over(scenario, lost))
+    taken_over_s, declared_ms, assigned_ms = zip(*times, strict=True)
+    name = f"{lost} of {groups} groups lose their node [{profile}]"
+    report(f"{name}: all taken over", median(taken_over_s), "s", TAKEN_OVER_S, note=f"median of {runs} runs")
+    report(f"{name}: node declared down", median(declared_ms), "ms")
+    report(f"{name}: all assigned after that", median(assigned_ms), "ms", ASSIGNED_MS)
+
+
+def move_back(scenario: Scenario, groups: int, lost: int) -> None:
+    """Give node2 its groups again, and wait until the nodes are calm."""
+    began_s = boot_time_s()
+    run(scenario, MOVE_BACK, groups)
+    scenario.until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, LIMIT_S)
+    wait_for_processors()
+
+
+def take_over(scenario: Scenario, lost: int) -> tuple[float, float, float]:
+    """Switch node2 off. Return the seconds of the takeover, and the ms for its declaration and its assignments."""
     off_s = boot_time_s()
     scenario.lab.power_off(2)
     scenario.until("all are online again", lambda: len(online(scenario, off_s)) >= lost, LIMIT_S)
@@ -110,10 +142,7 @@ def measure(scenario: Scenario, groups: int, profile: str, *, viewers: bool) -> 
     ends = {"declaration", "takeover"}
     declaration_s = next(e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in ends)
     assigned = [e.at_s for e in entries if e.event == "assignment" and e.fields.get("cause") == "node_lost"]
-    name = f"{lost} of {groups} groups lose their node [{profile}]"
-    report(f"{name}: all taken over", taken_over_s, "s", TAKEN_OVER_S)
-    report(f"{name}: node declared down", 1000 * (declaration_s - off_s), "ms")
-    report(f"{name}: all assigned after that", 1000 * (max(assigned) - declaration_s), "ms", ASSIGNED_MS)
+    return taken_over_s, 1000 * (declaration_s - off_s), 1000 * (max(assigned) - declaration_s)
 
 
 def create(scenario: Scenario, groups: int, nodes: int = NODES) -> float:

@@ -1,6 +1,6 @@
 """Measure on real nodes how long clients get no answer after each kind of fault. Prints one line per figure.
 
-    sudo .venv/bin/python bench/outages.py [--profile fast|default] [--runs 10] [--only power,leader,cut,move,crash,...]
+    sudo .venv/bin/python bench/outages.py [--profile fast|default] [--runs 5] [--only power,leader,cut,move,crash,...]
 
 For most figures the start of the web server is subtracted: the median time from its start to its first answer, measured
 in the same run. Each line has the median, the worst case and the target.
@@ -87,10 +87,7 @@ class Bench:
     def say(
         self, name: str, values: list[float], target_ms: float, *, is_takeover: bool = False, beyond_start: bool = True
     ) -> None:
-        """Report a figure, or print that nothing was measured."""
-        if not values:
-            print(f"{name} [{self.profile}]: not measured, the store changed its leader before each run", flush=True)
-            return
+        """Report a figure."""
         less = self.start_ms if beyond_start else 0.0
         cleaned = [max(0.0, value - less) for value in values]
         worst_ms = WORST_TO_MEDIAN * median(cleaned) if is_takeover else None
@@ -100,8 +97,8 @@ class Bench:
 
     def power(self, *, leader: bool) -> list[float]:
         """Switch off the owner of the group, which leads the database or does not."""
-        lab, found = self.scenario.lab, []
-        for _ in range(self.runs):
+        lab, found = self.scenario.lab, list[float]()
+        while len(found) < self.runs:
             leading = self.leader()
             others = [m.name for m in lab.plan.node_machines if m.name != leading]
             owner = leading if leader else others[0]
@@ -158,7 +155,7 @@ class Bench:
     def kill_service(self) -> list[float]:
         """Kill only the service of the owner (SIGKILL)."""
         found = []
-        for _ in range(min(self.runs, 4)):
+        for _ in range(min(self.runs, 5)):
             owner = self.scenario.owner().name
             found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["service"]), settle_s=2.5, online=False))  # type: ignore[misc]
             time.sleep(STEADY_S)  # a service that is killed often is restarted later each time
@@ -167,7 +164,7 @@ class Bench:
     def one_network(self) -> list[float]:
         """Cut one of the two cluster networks for all nodes."""
         lab, found = self.scenario.lab, []
-        for _ in range(min(self.runs, 3)):
+        for _ in range(min(self.runs, 5)):
 
             def act() -> float:
                 began_s = boot_time_s()
@@ -185,7 +182,7 @@ def main() -> None:
     """Run the chosen measurements."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--only", default="power,leader,cut,move,crash,service,network")
     options = parser.parse_args()
     prefer_own_programs()

@@ -1,6 +1,6 @@
 """Measure Pacemaker with Corosync on three lab machines, for comparison with Quorate. Prints one line per figure.
 
-    sudo .venv/bin/python bench/pacemaker.py [--runs 10] [--seconds 20] [--writes 400] [--groups 500]
+    sudo .venv/bin/python bench/pacemaker.py [--runs 5] [--seconds 20] [--writes 400] [--groups 500]
     sudo .venv/bin/python bench/pacemaker.py --silences 2,10,50
 
 Each figure has the name and the definition that it has in `cold_start.py`, `idle.py`, `writes.py`, `outages.py` or
@@ -317,7 +317,7 @@ def write_on_node(count: int) -> None:
 def main() -> None:
     """Run all measurements on one cluster."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=20.0)
     parser.add_argument("--writes", type=int, default=400)
     parser.add_argument("--groups", type=int, default=500)

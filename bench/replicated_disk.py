@@ -1,6 +1,6 @@
 """Cause random failures under a Replicated Disk on virtual machines, and measure how long writes wait.
 
-    sudo .venv/bin/python bench/replicated_disk.py [--failures 16] [--seed 4711]
+    sudo .venv/bin/python bench/replicated_disk.py [--failures 16] [--seed 4711] [--only KIND]
 
 Two nodes and a witness host run Debian's kernel, with no watchdog or fence device. A program writes numbered blocks,
 and syncs each one. The benchmark fails if an acknowledged block is lost, if the cluster does not recover by itself, or
@@ -30,15 +30,17 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--failures", type=int, default=len(KINDS))
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
+    parser.add_argument("--only", choices=[kind.replace(" ", "-") for kind in KINDS], help="cause only this failure")
     options = parser.parse_args()
     if not shutil.which("qemu-system-x86_64"):
         print(f"{LEFT_OUT}QEMU is missing; `scripts/setup soak` installs it")
         return
+    kinds = [kind for kind in KINDS if options.only in (None, kind.replace(" ", "-"))]
     chance, left, pauses_s = random.Random(options.seed), list[str](), defaultdict[str, list[float]](list)
     print(f"seed {options.seed}; the machines start", flush=True)
     with written_disk() as disk:
         for number in range(1, options.failures + 1):
-            left = left or chance.sample(KINDS, len(KINDS))  # each kind comes once before any comes again
+            left = left or chance.sample(kinds, len(kinds))  # each kind comes once before any comes again
             name = left.pop()
             pause_s = FAILURES[name](disk, disk.until_protected())
             waited = "" if pause_s is None else f"writes waited {pause_s:.1f} s; "

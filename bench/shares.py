@@ -1,6 +1,6 @@
 """Measure how long the client of an NFS share is interrupted if the share moves to another node as planned.
 
-    sudo .venv/bin/python bench/shares.py [--profile fast|default] [--runs 10] [--grace-s 5]
+    sudo .venv/bin/python bench/shares.py [--profile fast|default] [--runs 5] [--grace-s 5]
 
 The share lies on a disk that two nodes see. The client writes a line every 50 ms, and opens the file again after the
 move. It cannot claim its open file again, so it waits until the grace period is over. The rest of the interruption
@@ -127,7 +127,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--grace-s", type=int, default=5)
     options = parser.parse_args()
     prefer_own_programs()

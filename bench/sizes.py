@@ -3,7 +3,9 @@
     sudo .venv/bin/python bench/sizes.py [--nodes 3,4,8,12,24] [--runs N] [--seconds 20]
 
 All nodes share the processors of this machine, so a large cluster is slower here than on machines of its own. From four
-nodes on, the last one has no vote. The owner that loses power is in turn the coordinator, a voter, and the last node.
+nodes on, the last one has no vote. The owner that loses power is in turn the last node, a voter, and the coordinator.
+More than twelve nodes start and lose power with the profile `wide`, because two cores are too few for them otherwise.
+The processor time is always that of the profile `default`.
 """
 
 from __future__ import annotations
@@ -23,7 +25,8 @@ from figures import exit_status, report, report_runs
 from other_clusters import LIMIT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.cluster import Lab, clear
-from quorate.lab.plan import MAX_NODES, LabError, default_folder
+from quorate.lab.cluster_start import wait_for_processors
+from quorate.lab.plan import MAX_NODES, default_folder
 from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
 
 LAB = "sizes"
@@ -43,18 +46,19 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
 
     scenario.until("all nodes are up", is_whole, LIMIT_S)
     time.sleep(CALMING_S)
+    wait_for_processors()
     return status
 
 
 @contextlib.contextmanager
-def cluster_of(nodes: int) -> Iterator[Scenario]:
+def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
     """Run a cluster with one group."""
     clear(default_folder(LAB))
     try:
-        scenario = Scenario(Lab.make(LAB, nodes, "default", namespaces=True), lambda _: None)
+        scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
         scenario.bring_up()
-        time.sleep(nodes / 2)  # the last join keeps the shared processors busy
-        if 3 < nodes <= TARGET_NODES:  # in a larger cluster, all votes were given before the last node came
+        wait_for_processors()
+        if nodes > 3:
             scenario.cli(1, "node", "set", f"node{nodes}", "weight=0")
         scenario.make_group(failback=False)
         until_whole(scenario)
@@ -67,7 +71,7 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
     """Switch an owner off and on. Return the outage in ms, and the lines about other nodes that lost their leases."""
     lab, status = scenario.lab, until_whole(scenario)
     voter = next(name for name in status["store"]["voters_up"] if name != status["coordinator"])
-    owner = (status["coordinator"], voter, lab.plan.node_machines[-1].name)[turn % 3]
+    owner = (lab.plan.node_machines[-1].name, voter, status["coordinator"])[turn % 3]
     if scenario.owner().name != owner:
         scenario.cli(1, "group", "move", GROUP, "--to", owner, "--wait")
     logs = NodeLogs(lab.folder)
@@ -79,25 +83,34 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
     return lost_ms, stops
 
 
+def has_default_profile(scenario: Scenario) -> bool:
+    """Return True if no node relies on a longer lease any more. Pause first, because each question costs time."""
+    time.sleep(CALMING_S)
+    status: dict[str, Any] = scenario.ask("status")
+    return bool(status["takeover_bound_s"] < TARGET_MS / 1000)
+
+
 def measure(nodes: int, runs: int | None, seconds: float) -> float:
     """Report the figures of one size. Return the processor time of the last node, in % of a core."""
     runs = runs if runs is not None else 10 if nodes == TARGET_NODES else 5
-    with cluster_of(nodes) as scenario:
-        time.sleep(3 * CALMING_S)
-        percent = idle.processor_percent(idle.processes(scenario, f"node{nodes}")[0], seconds)
-        report(f"{nodes} real nodes: processor time of the last node", percent, "% of a core")
-        name, losses = f"{nodes} real nodes: power loss of the owner", list[tuple[float, list[str]]]()
-        try:
-            for turn in range(runs):
-                losses.append(power_loss(scenario, turn))
-        except LabError as problem:  # this size is too large for the machine, which is a result
-            report(f"{name}, recoveries before one took too long", len(losses), "", runs, larger_is_better=True)
-            print(f"  {problem}")
-        if losses:
+    profile = "default" if nodes <= TARGET_NODES else "wide"
+    with cluster_of(nodes, profile) as scenario:
+        name = f"{nodes} real nodes: power loss of the owner [{profile}]"
+        if losses := [power_loss(scenario, turn) for turn in range(runs)]:
             report_runs(
                 name, [lost_ms for lost_ms, _ in losses], "ms", worst=TARGET_MS if nodes <= TARGET_NODES else None
             )
             report(f"{name}, other leases that ended", sum(len(stops) for _, stops in losses), "", 0)
+        if scenario.owner().name == f"node{nodes}":
+            scenario.cli(1, "group", "move", GROUP, "--wait")
+        if profile != "default":
+            until_whole(scenario)
+            scenario.cli(1, "cluster", "set", "profile=default")
+            scenario.until("the profile has changed", lambda: has_default_profile(scenario), 2 * LIMIT_S)
+        until_whole(scenario)
+        time.sleep(2 * CALMING_S)
+        percent = idle.processor_percent(idle.processes(scenario, f"node{nodes}")[0], seconds)
+        report(f"{nodes} real nodes: processor time of the last node", percent, "% of a core")
     return percent
 
 

@@ -1,6 +1,6 @@
 """Measure the outage if one of two nodes loses power, and it has the group *and* the quorum storage.
 
-    sudo .venv/bin/python bench/two_nodes.py [--profile fast|default] [--runs 10]
+    sudo .venv/bin/python bench/two_nodes.py [--profile fast|default] [--runs 5]
 
 If the lock ends with its holder, real nodes and a real directory are measured. The prober's record is used, without the
 web server's own start.
@@ -102,7 +102,7 @@ def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--profile", choices=("fast", "default"), default="fast")
-    parser.add_argument("--runs", type=int, default=10)
+    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--simulated-only", action="store_true")
     options = parser.parse_args()
     prefer_own_programs()
