@@ -88,6 +88,7 @@ nav:
       - reference/processes-and-places.md
       - reference/rest.md
       - reference/exit-statuses.md
+      - reference/compatibility.md
       - reference/type-reference.md
       - reference/faults-in-types.md
   - Explanations:

@@ -1,0 +1,92 @@
+"""Lists the names on which scripts, programs and files of users may rely (docs/reference/compatibility.md).
+
+`scripts/promise-names` adds the present names to the list. It never removes one.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import click
+import msgspec
+from pages.type_reference_page import PAGE
+
+from quorate import client
+from quorate.api.openapi.document import openapi
+from quorate.cli.main import main
+from quorate.model.common_properties import CLASSES
+from quorate.node.config.settings import Settings
+from quorate.resources import BUILT_IN, find_manifest
+from quorate.schema.configuration import Configuration
+from quorate.sdk import application, author
+
+LIST: Final = Path(__file__).parents[2] / "style/promised_names.json"
+Names = dict[str, set[str]]
+"""For each place, such as a command: its names, such as the options."""
+Places = Iterator[tuple[str, Iterable[str]]]
+
+
+def promised() -> Names:
+    """Return the names that a release has promised."""
+    return {place: set(names.split()) for place, names in json.loads(LIST.read_text()).items()}
+
+
+def present() -> Names:
+    """Return the names that the product has now."""
+    return {place: set(names) for place, names in (*_commands("quorate", main), *_api(), *_files(), *_python())}
+
+
+def broken(before: Names, now: Names) -> list[str]:
+    """Return the places and names that have gone."""
+    names = [f"{place}: {name}" for place in before.keys() & now.keys() for name in before[place] - now[place]]
+    return sorted((*(before.keys() - now.keys()), *names))
+
+
+def _commands(words: str, command: click.Command) -> Places:
+    options = [one for one in command.params if isinstance(one, click.Option) and not one.hidden]
+    yield words, (name for one in options for name in (*one.opts, *one.secondary_opts))
+    if isinstance(command, click.Group) and words != "quorate lab":
+        context = click.Context(command)
+        for name in command.list_commands(context):
+            if (below := command.get_command(context, name)) and not below.hidden:
+                yield from _commands(f"{words} {name}", below)
+
+
+def _api() -> Places:
+    document: dict[str, Any] = openapi("test")
+    for path, methods in document["paths"].items():
+        for method, one in methods.items():
+            yield f"{method.upper()} {path}", (one["operationId"], *(p["name"] for p in one.get("parameters", ())))
+    for name, schema in document["components"]["schemas"].items():
+        yield f"JSON {name}", schema.get("properties", ())
+
+
+def _files() -> Places:
+    yield "node.toml", Settings.__struct_fields__
+    for name, schema in msgspec.json.schema(Configuration)["$defs"].items():
+        yield f"configuration file {name}", schema.get("properties", ())
+    for kind in CLASSES.values():
+        yield f"properties of a {kind.name}", [one.name for one in kind.settable]
+    for name in BUILT_IN:
+        yield f"type {name}", [one.name for one in find_manifest(name).properties]
+
+
+def _python() -> Places:
+    for module in (author, client):
+        yield module.__name__, module.__all__
+    for name, text in re.findall(r"^## [^\n]*`(\w+)`$(.*?)(?=^## )", PAGE.read_text(), re.MULTILINE | re.DOTALL):
+        yield f"{author.__name__}.{name}", re.findall(r"^- `(?:await )?(\w+)", text, re.MULTILINE)
+    for kind in (client.Cluster, client.AsyncCluster, application.Cluster):
+        yield f"{kind.__module__}.{kind.__name__}", [name for name, _ in inspect.getmembers(kind) if name[0] != "_"]
+
+
+if __name__ == "__main__":
+    both = promised()
+    for found, new in present().items():
+        both.setdefault(found, set()).update(new)
+    LIST.write_text(json.dumps({one: " ".join(sorted(both[one])) for one in sorted(both)}, indent=1) + "\n")

@@ -1,0 +1,16 @@
+"""No name goes away that a release has promised (docs/reference/compatibility.md)."""
+
+from __future__ import annotations
+
+from pages.promised_names import broken, present, promised
+
+
+def test_every_promised_name_still_exists() -> None:
+    assert broken(promised(), present()) == [], "keep the former name beside the new one, until the next major version"
+
+
+def test_loss_of_a_command_or_an_option_is_noticed() -> None:
+    now = promised()
+    del now["quorate node drain"]
+    now["quorate group move"] ^= {"--to", "--towards"}
+    assert broken(promised(), now) == ["quorate group move: --to", "quorate node drain"]
