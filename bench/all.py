@@ -91,7 +91,6 @@ BENCHMARKS: Final = (
     Benchmark("disks_and_addresses", quick="--addresses 50 --runs 1"),
     Benchmark("outages", 30, BOTH, "--runs 3"),
     Benchmark("replicated_database", 40, BOTH, "--runs 3"),
-    Benchmark("replicated_disk", 90, quick="--failures 3", usual="--failures 5 --only power-of-the-primary"),
     Benchmark("network_loss", profiles=("fast",), quick="--runs 2"),
     Benchmark("silences", 15, ("default",), "--seconds 2,10 --programs 50"),
     Benchmark("recorded", 15, ("default",)),
@@ -104,6 +103,7 @@ BENCHMARKS: Final = (
     Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50"),
     Benchmark("keepalived", quick="--runs 2"),
     Benchmark("patroni", 30, ("default", "shortest"), "--runs 1"),
+    Benchmark("replicated_disk", 90, quick="--failures 3", usual="--failures 5 --only power-of-the-primary"),
 )
 
 

@@ -16,8 +16,8 @@ from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
 
-FORMER_COMMIT = "7bee3c97f6a12981dd3d9f521e11b30e01fd1771"
-"""A commit whose package uses the Python and the etcd of the distribution."""
+FORMER_COMMIT = "3ac4f1bdaade54b9ac1beddd05193d9775dbf7d5"
+"""The previous release, or a commit in its place. Its package gets the Python and the etcd of the distribution."""
 FORMER, NEWER = "0.1", "0.2"
 LIMIT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
@@ -47,7 +47,7 @@ def move_to_each(lab: Lab, asked: int) -> None:
 
 
 def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path) -> None:
-    former = build_package(tmp_path, FORMER, sources=former_sources(tmp_path / "former"))
+    former = build_package(tmp_path, FORMER, "--local", sources=former_sources(tmp_path / "former"))
     newer = build_package(tmp_path, NEWER)
     with with_systemd("releases", 3) as lab:
         for number in (1, 2, 3):
