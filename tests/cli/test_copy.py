@@ -23,8 +23,6 @@ from quorate.wire.backup_archive import entry_lines, read_archive, write_archive
 
 CLUSTER = ClusterSpec(name="alpha", id="c1")
 
-HUSH = Secret(key="k", sealed=b"hush")
-
 
 def run(root: Path, *words: str, status: int = 0) -> str:
     result = CliRunner().invoke(main, ["cluster", "show-copy", *words], env={"QUORATE_ROOT": str(root)})

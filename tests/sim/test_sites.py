@@ -10,12 +10,11 @@ from simulator.stories import network_scripts as scripts
 from simulator.stories.scripts import coordinator
 from simulator.world import World
 
-from quorate.core.authority.timings import DEFAULT, Pace
+from quorate.core.authority.timings import Pace
 
 pytestmark = pytest.mark.no_cover
 
 BEGIN_S = 8.0
-NEAR_S = DEFAULT.suspicion_s
 FAR = Pace(0.22, 1.1)
 
 

@@ -62,6 +62,7 @@ def _api() -> Places:
     for path, methods in document["paths"].items():
         for method, one in methods.items():
             yield f"{method.upper()} {path}", (one["operationId"], *(p["name"] for p in one.get("parameters", ())))
+    yield "codes of problems", re.findall(r"^- \*\*`(\w+)`", PAGE.with_name("messages.md").read_text(), re.MULTILINE)
     for name, schema in document["components"]["schemas"].items():
         yield f"JSON {name}", schema.get("properties", ())
 

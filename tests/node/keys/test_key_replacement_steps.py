@@ -22,7 +22,7 @@ from quorate.model.nodes import EvictedNode, NodeSpec
 from quorate.model.shared_keys import KeyChange, KeyFact, certificates
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import AUTHORITY_WARN_DAYS, CertificateRenewalTask
-from quorate.node.keys.key_replacement import KeyReplacementTask
+from quorate.node.keys.key_replacement import ASK_ANYWAY_EVERY, KeyReplacementTask
 from quorate.node.setup.join import load_or_make_key
 from quorate.schema.cluster import KeysAnswer
 
@@ -186,13 +186,16 @@ async def test_only_the_coordinator_asks_a_minority_that_is_down(nodes: Nodes) -
     assert nodes.askers == {1}
 
 
-async def test_node_that_hears_most_others_asks_for_no_keys_while_the_database_is_silent(nodes: Nodes) -> None:
+async def test_node_that_hears_most_others_seldom_asks_for_keys_while_the_database_is_silent(nodes: Nodes) -> None:
     for node, peers in ((1, (2, 3)), (2, (1,))):
         nodes.contexts[node].heard_nodes = [
             Heard(Peer(peer, "a"), 1, up=True, acting=False, silent=False) for peer in peers
         ]
         await nodes.parts[node].check(silent=True)
     assert nodes.askers == {2}
+    for _ in range(ASK_ANYWAY_EVERY):
+        await nodes.parts[1].check(silent=True)
+    assert nodes.askers == {1, 2}, "all nodes that it hears may have missed a replacement"
 
 
 async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> None:

@@ -235,7 +235,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} is not off: its heartbeats arrive at other nodes",
         cause="If a node that still runs were confirmed to be off, its groups could run twice.",
         remedy="check which machine you mean, and switch its power off first; if you have just switched it off, "
-        "try again in a second",
+        "try again in some seconds",
         status=409,
     ),
     "node_leaving_for_good": Message(

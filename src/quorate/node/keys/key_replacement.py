@@ -54,6 +54,11 @@ ASKED_MOST: Final = 5
 """The most nodes that one node asks for keys at the same time."""
 ASK_S: Final = 2.0
 """Seconds after which a node asks other nodes for newer keys again."""
+ASK_ANYWAY_EVERY: Final = 10
+"""A node that hears most others asks only in one of so many checks, because each question costs a handshake.
+
+Its keys are most probably the newest. But a majority of the voters can be a minority of the nodes.
+"""
 ASK_ABSENT_S: Final = 5.0
 """Seconds after which a node asks the nodes that are down for newer keys again."""
 ANSWER_VALID_S: Final = 6.0
@@ -94,6 +99,7 @@ class KeyReplacementTask:
         """The last answer of each other node that was asked for its keys, and the time of the answer."""
         self._verified_revision = 0
         """The revision of the replacement up to which this node has checked that it missed no step."""
+        self._silent_checks = 0
         self._next = 0
         """The index of the other node that will be asked for keys next."""
         self._eviction_reports: dict[int, EvictedNode] = {}
@@ -143,8 +149,9 @@ class KeyReplacementTask:
         `silent` is True if the database does not answer.
         """
         if silent:
-            # Heartbeats prove that the keys fit. Each question costs a handshake.
-            if 2 * len({one.peer.node for one in self._context.heard() if not one.silent}) < len(self._context.nodes()):
+            self._silent_checks += 1
+            heard = {one.peer.node for one in self._context.heard() if not one.silent}
+            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % ASK_ANYWAY_EVERY == 0:
                 await self._fetch()
             return
         if self._context.leads():

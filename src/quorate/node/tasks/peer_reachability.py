@@ -21,7 +21,7 @@ from quorate.runtime.clock import boot_time_s
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_MEMBERS_EVERY: Final = 5
 RAREST_CHECK: Final = 30
-"""The database members of all voters are asked only in one of 5 to 30 checks: the more nodes ask, the less often."""
+"""Database members that answer are asked only in one of 5 to 30 checks: the more nodes ask, the less often."""
 MAX_MISSES: Final = 3
 FACT_DELAY_S: Final = 1.0
 """Seconds until a node has certainly written into the database which nodes it hears."""
@@ -73,7 +73,8 @@ class PeerReachabilityTask:
         answers = await asyncio.gather(*(self._serves(node) for node in asking))
         view.unadmitted_members = frozenset(node for node, serves in zip(asking, answers, strict=True) if serves)
         self._checks += 1
-        if self._checks % min(max(CHECK_MEMBERS_EVERY, len(view.nodes)), RAREST_CHECK) == 0:
+        every = max(CHECK_MEMBERS_EVERY, 0 if self._missed else min(len(view.nodes), RAREST_CHECK))
+        if self._checks % every == 0:
             await self._context.give_way()
             await self._check_members()
 
