@@ -142,7 +142,8 @@ class ApiContext:
 
     async def machine_facts(self) -> MachineFacts:
         """Return what this node knows about its machine. The speed of the disk comes from etcd's own counters."""
-        facts, times = await asyncio.gather(collect_facts(self._context.file_paths), self._sync_times())
+        facts = await collect_facts(self._context.file_paths)
+        times = await self._sync_times()  # not at the same time: its limits are short, and the facts load much code
         cluster = self.view.cluster.record.name if self.view.cluster is not None else facts.cluster
         sync_ms = round(1000 * times[0] / times[1], 3) if times is not None and times[1] else -1.0
         return replace(facts, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
@@ -160,7 +161,8 @@ class ApiContext:
         endpoint = self._context.own_member_url()
         try:
             return durations(await self._context.etcd_client.page(endpoint, "/metrics")) if endpoint else None
-        except EtcdError:
+        except EtcdError as problem:
+            log.info("validation", detail=f"the database member did not tell the speed of its disk: {problem!r}")
             return None
 
     def votes_waiting(self) -> str:
