@@ -26,6 +26,7 @@ import comparison
 import curves
 from comparison import Run
 from figures import LEFT_OUT, MISSED, REPORT, Figure
+from quorate.lab.cluster_start import idle_cores
 from quorate.model.base import Damaged, decode
 from quorate.output.render import plain_lines
 
@@ -119,7 +120,8 @@ def main() -> int:
     except Damaged as damage:
         print(f"a kept run cannot be read: {damage}; restore the file with git, or delete it", file=sys.stderr)
         return 2
-    if (load := os.getloadavg()[0]) > BUSY * (os.cpu_count() or 1):
+    cores = os.cpu_count() or 1
+    if (load := cores - idle_cores(3.0)) > BUSY * cores:
         print(f"Other programs use this machine (load {load:.1f}), so that times are longer than they should be.")
         if options.keep:
             print("Such figures cannot be kept. Wait until the machine is quiet, or leave out --keep.", file=sys.stderr)

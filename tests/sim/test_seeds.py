@@ -30,7 +30,7 @@ def test_every_guarantee_holds_in_clusters_with_random_failures() -> None:
     [
         (9, {(15, "resource goes on"), (16, "wait for the other nodes")}),
         (1, {(17, "record a longer lease"), (17, "record a shorter lease")}),
-        (17, {(15, "late thaw"), (15, "kill without thawing")}),
+        (2, {(15, "late thaw"), (15, "kill without thawing")}),
     ],
 )
 def test_every_guarantee_holds_during_silences_and_changes_of_the_lease(

@@ -34,16 +34,21 @@ RUN_LOG: Final = "node.log"
 Say = Callable[[str], None]
 
 
-def wait_for_processors() -> None:
-    """Wait until `FREE_CORES` of this computer were idle for a second, but not longer than `READY_LIMIT_S`."""
+def idle_cores(seconds: float) -> float:
+    """Return how many cores of this computer are idle on average in the next seconds."""
 
     def idle_s() -> float:
         return float(Path("/proc/uptime").read_text().split()[1])
 
+    before_s = idle_s()
+    time.sleep(seconds)
+    return (idle_s() - before_s) / seconds
+
+
+def wait_for_processors() -> None:
+    """Wait until `FREE_CORES` of this computer were idle for a second, but not longer than `READY_LIMIT_S`."""
     for _ in range(int(READY_LIMIT_S)):
-        before_s = idle_s()
-        time.sleep(1.0)
-        if idle_s() - before_s >= FREE_CORES:
+        if idle_cores(1.0) >= FREE_CORES:
             return
 
 
