@@ -166,8 +166,9 @@ async def change_ms(world: NodeInMemory, http: httpx2.AsyncClient, lines: AsyncI
         await run(world, lambda view, context, name=name: group_offline(view, name, context))  # type: ignore[misc]
         while await anext(lines) != "event: changed":
             pass
-        while f"{name} offline" not in (await http.get("/")).text:  # among the latest changes
-            pass
+        async with asyncio.timeout(READ_S):
+            while f"stopped {name}" not in (await http.get("/")).text:  # among the latest changes
+                pass
         times.append(1000 * (time.perf_counter() - began_s))
     return sorted(times)[2]
 
