@@ -89,10 +89,7 @@ def disk_ms(kind: str, how: str) -> float:
     """Release a busy file system or cut it off. Return the time in milliseconds."""
     with tempfile.TemporaryDirectory() as folder, loop_device(Path(folder, "image"), kind) as device:
         point = str(Path(folder, "data"))
-        mounts = HostedMounts(
-            "bench", HoldingsClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).answer
-        )
-        asyncio.run(mounts.mount(device, point, kind, ""))
+        mounts = asyncio.run(mounted(device, point, kind))
         with writer(point):
             began_s = boot_time_s()
             if how == "release":
@@ -103,6 +100,13 @@ def disk_ms(kind: str, how: str) -> float:
         if how == "cut":
             asyncio.run(mounts.cut(device))
     return took_ms
+
+
+async def mounted(device: str, point: str, kind: str) -> HostedMounts:
+    """Mount a file system as a resource host does."""
+    mounts = HostedMounts("bench", HoldingsClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).answer)
+    await mounts.mount(device, point, kind, "")
+    return mounts
 
 
 def cut(device: str) -> None:
