@@ -82,6 +82,7 @@ def test_no_other_failure_gets_a_second_try(tmp_path: Path, failure: str, folder
     run = run_tests(tmp_path, failure, folder=folder)
     assert (tmp_path / "tries").read_text() == "x"
     assert len(run.with_result("failed")) == failures
+    assert "TimeoutError" in run.outcomes[f"tests/{folder}/test_once.py::test_fails_once"].reason
     assert run.passed_behaviours() == {"AA-01"}
 
 

@@ -5,9 +5,10 @@ The machine of the test may not exist any more when somebody reads the report.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections import deque
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
@@ -27,9 +28,14 @@ def pytest_runtest_makereport(
     """Add the logs of the running lab to the report of a failed test."""
     report = yield
     if report.failed and (folder := os.environ.get(FOLDER_ENVIRONMENT)):
-        lab = Path(folder)
-        for log in sorted([*lab.glob("node*/log/*.log"), *lab.glob("node*/root/var/log/quorate/*.log")]):
-            with log.open(encoding="utf-8", errors="replace") as file:
-                last = [line.rstrip()[:WIDTH] for line in deque(file, LINES if log.stem == "service" else FEW)]
-            report.sections.append((f"{log.relative_to(lab).parts[0]}: end of {log.name}", "\n".join(last)))
+        report.sections += ends_of_logs(Path(folder))
     return report
+
+
+def ends_of_logs(lab: Path) -> Iterator[tuple[str, str]]:
+    """Yield a heading and the last lines of each log in the folder of a lab."""
+    patterns = ("node*/node.log", "node*/log/*.log", "node*/root/var/log/quorate/*.log")
+    for log in sorted(path for pattern in patterns for path in lab.glob(pattern)):
+        with contextlib.suppress(OSError), log.open(encoding="utf-8", errors="replace") as file:
+            last = [line.rstrip()[:WIDTH] for line in deque(file, LINES if log.stem == "service" else FEW)]
+            yield f"{log.relative_to(lab).parts[0]}: end of {log.name}", "\n".join(last)

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 from own_user import OWN_USER
+from real_nodes.logs_of_failed_tests import ends_of_logs
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
@@ -42,6 +43,10 @@ def lab_folder() -> Iterator[Path]:
         environment.setenv("HOME", short)
         try:
             yield folder
+        except Exception:
+            for heading, lines in ends_of_logs(folder):  # the lab is gone when the report of the test is made
+                print(f"--- {heading}\n{lines}")
+            raise
         finally:
             clear(folder)
 

@@ -12,6 +12,7 @@ from quorate.runtime.clock import boot_time_s
 
 WITH_REAL_NODES: Final = ("tests/lab/", "tests/packaging/")
 """The folders with tests on real nodes."""
+REASON_LENGTH: Final = 1500
 
 Result = Literal["passed", "skipped", "failed"]
 _BEST_FIRST: Final[tuple[Result, ...]] = ("passed", "skipped", "failed")
@@ -27,6 +28,8 @@ class Outcome(msgspec.Struct, frozen=True):
     on_real_nodes: bool = False
     behaviours: tuple[str, ...] = ()
     """The lines of docs/conformance.md that the test shows."""
+    reason: str = ""
+    """The beginning of the report of its failure."""
 
     @property
     def file(self) -> str:
@@ -45,19 +48,20 @@ def read_outcomes(path: Path) -> dict[str, Outcome]:
 class _Writer:
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._running: dict[str, tuple[float, Result]] = {}
+        self._running: dict[str, tuple[float, Result, str]] = {}
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
-        self._running[nodeid] = (boot_time_s(), "passed")
+        self._running[nodeid] = (boot_time_s(), "passed", "")
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        began_s, result = self._running.get(report.nodeid, (boot_time_s(), "passed"))
+        began_s, result, reason = self._running.get(report.nodeid, (boot_time_s(), "passed", ""))
+        reason = reason or (report.longreprtext[:REASON_LENGTH] if report.failed else "")
         result = worse(result, "failed" if report.failed else "skipped" if report.skipped else "passed")
-        self._running[report.nodeid] = (began_s, result)
+        self._running[report.nodeid] = (began_s, result, reason)
         if report.when == "teardown" or report.failed:  # a worker that crashes reports no teardown
             is_real = report.nodeid.startswith(WITH_REAL_NODES) and bool({"root", "etcd"} & report.keywords.keys())
             lines = tuple(str(line) for name, line in report.user_properties if name == "behaviour")
-            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines))
+            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines, reason))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:

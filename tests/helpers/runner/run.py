@@ -123,6 +123,8 @@ class Run:
         self.say()
         for name, stall in self.repeated.items():
             self.say(f"repeated after a stall of {stall.length_s:.2f} s: {name}")
+        for name in self.with_result("failed")[:3]:  # of a long output, a server for CI may keep only the end
+            self.say(self.outcomes[name].reason)
         for result in ("skipped", "failed"):
             for name in self.with_result(result):
                 self.say(f"{result}: {name}")
