@@ -10,7 +10,7 @@ from real_nodes.under_watch import Cluster
 
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM, Scenario
+from quorate.lab.scenario import GROUP, PROGRAM, Scenario
 from quorate.runtime.clock import boot_time_s
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -81,6 +81,32 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
         assert two.ask("quorum", "show")["model"] == "light_witness"
         for node in (1, 2):
             assert "lost-with-node2" not in two.cli(node, "group", "list")
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(240)
+def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet_the_forced_one() -> None:
+    with namespaced("d-forced4", 3) as three:
+        lab, cluster = three.lab, Cluster(three)
+        three.make_group(failback=False)
+        lab.power_off(1)
+        lab.power_on(1, program=None)
+        lab.cut(1, "others")
+        words = ("--force-quorum", "--without", "node2", "--without", "node3", "--cluster", lab.plan.name)
+        status, said = start(three, *words)
+        assert status == 0, said
+        for node in ("node3", "node2") * 3:  # their revisions and the numbers of their assignments get ahead
+            three.cli(2, "group", "move", GROUP, "--to", node, "--wait")
+        three.cli(2, "group", "create", "abandoned")
+        cluster.run_node("node1")
+        three.until("node1 runs the group, too", lambda: cluster.is_active_on("node1"), 60.0)
+        lab.heal()
+        cluster.until_ended("node2")
+        three.until("all three vote", lambda: three.all_vote(3), 60.0)
+        for node in ("node3", "node2"):
+            assert "abandoned" not in three.cli(node, "group", "list")
+            three.cli(1, "group", "move", GROUP, "--to", node, "--wait")
+            assert cluster.is_active_on(node)
 
 
 @pytest.mark.timeout(180)

@@ -10,8 +10,10 @@ from contextvars import Context
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import Note
 from quorate.core.group_run import BringOnline
+from quorate.core.quorum.forced_epoch import is_abandoned
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
+from quorate.node.log import log
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.decisions.loop import QUIET_STEP_S, ServiceDecisions
 from quorate.node.service.decisions.outputs import (
@@ -34,10 +36,10 @@ from quorate.wire import sentinel_channel as channel
 class RunLoop:
     """Runs the decisions of the service step by step. Only `end` may be called before `start`."""
 
-    def __init__(self, context: NodeContext, decisions: ServiceDecisions, log: DecisionLog) -> None:
+    def __init__(self, context: NodeContext, decisions: ServiceDecisions, decision_log: DecisionLog) -> None:
         self._context = context
         self._decisions = decisions
-        self._log = log
+        self._log = decision_log
         self._hosts: HostConnections
         self._checkpoints: CheckpointTask
         self._tasks: asyncio.TaskGroup | None = None
@@ -137,6 +139,10 @@ class RunLoop:
     def step(self) -> None:
         """Make all decisions that are due, and execute their outputs."""
         if self._tasks is None or self._stepping:
+            return
+        if is_abandoned(self._context.view.authority.epoch, self._context.heard()):
+            log.retry("replication", detail="quorum was forced on another node; a new service reads its database")
+            self.ended.set()
             return
         self._stepping, self._stepped_at = True, boot_time_s()
         try:

@@ -62,7 +62,7 @@ class Service:
             received_packets=received_packets,
         )
         decision_log = DecisionLog(context.view)
-        self._run_loop = run_loop = RunLoop(context, decisions=decisions, log=decision_log)
+        self._run_loop = run_loop = RunLoop(context, decisions, decision_log)
         self._links = LinkWait(context, self._links_up)
         context.membership.links_up = self._links.check()
         self._peers = PeerEndpoints(context, lambda: self._background.member_health.trusted)

@@ -32,6 +32,7 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.kernel.routes import Routes
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
+from quorate.core.quorum.forced_epoch import EPOCH_STEP
 from quorate.files.paths import flush_folder
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
@@ -70,11 +71,6 @@ REMOVAL_LIMIT_S: Final = 60.0
 s."""
 END_LIMIT_S: Final = 5.0
 PAUSE_S: Final = 0.2
-EPOCH_STEP: Final = 1000
-"""The number by which the epoch is raised.
-
-The new epoch must be higher than the epochs of the lost nodes, which may have gone on for a while.
-"""
 
 Say = Callable[[str], None]
 
