@@ -127,3 +127,23 @@ async def test_member_of_two_nodes_and_a_third_vote_does_not_start_if_it_is_ahea
     age = member_age(tmp_path, answers, nodes=2, third_vote=third_vote)
     assert await age.may_start() == starts
     assert bool(answers) == (not third_vote), "without a third vote, no database works without this member"
+
+
+@pytest.mark.parametrize("ahead", [True, False])
+async def test_slow_comparison_of_a_removed_member_neither_stops_nor_starts_the_new_one(
+    tmp_path: Path, ahead: bool
+) -> None:
+    """After a forced quorum, the new member was stopped as a learner, and no further node could get a vote."""
+    write_log(FilePaths(tmp_path).store / "node-1", 0xA101, 7)
+    former = member_age(tmp_path, [])
+
+    async def is_ahead() -> bool:
+        age.member_removed()
+        return ahead
+
+    age = MemberAge(former._context, is_ahead, former._is_listed)
+    assert not await age.may_start()
+    await age.check()
+    assert not is_stopped(age)
+    assert age.problem() == ""
+    assert not list(FilePaths(tmp_path).store.glob("*.kept-down"))

@@ -83,6 +83,8 @@ class MemberAge:
         self._own: MemberLog | None = None
         self._last_progress: MemberLog | None = None
         self._led = False
+        self._removals = 0
+        """How often the member was removed. What was found out before a removal says nothing about the new member."""
         self._compared = False
         """True if the database has been compared with what this node had read before.
 
@@ -94,12 +96,19 @@ class MemberAge:
 
     async def may_start(self) -> bool:
         """Return True if the member may start with the data on its disk, as far as the other voters know."""
+        removals = self._removals
+        return await self._check_disk(removals) and removals == self._removals
+
+    async def _check_disk(self, removals: int) -> bool:
         blocked_reason = load_blocked_reason(self._blocked_file)
         if blocked_reason is not None:
             await self._block_member(blocked_reason)
             return False
         try:
-            self._own = await in_thread(read_log_end, self._data_dir)
+            log_end = await in_thread(read_log_end, self._data_dir)
+            if removals != self._removals:
+                return False
+            self._own = log_end
         except UnreadableLog as problem:
             log.warning("database member", detail=f"the age of the data on this disk is not known: {problem}")
         if self._own is None or not self._other_voters():
@@ -111,7 +120,7 @@ class MemberAge:
             return False
         self._context.send_to_sentinel(MemberProgress(self._own, in_use=False, led=False))
         began_s, logged = boot_time_s(), False
-        while True:
+        while removals == self._removals:
             report = self._context.report
             heard = report.heard if report is not None else ()
             match may_start(self._own, heard, self._seen, self._other_voters(), boot_time_s() - began_s):
@@ -142,6 +151,7 @@ class MemberAge:
                     await self._context.stepped()
                 case _:
                     return True
+        return False
 
     def _other_voters(self) -> tuple[int, ...]:
         """Return the other nodes that vote."""
@@ -166,13 +176,14 @@ class MemberAge:
 
         If the database does not answer, the next call tries again.
         """
+        removals = self._removals
         try:
             former = self._own is not None and not await self._is_listed(self._own.member)
             ahead = await self._is_ahead()
         except StoreError:
             return
         self._compared = True
-        if ahead or former:
+        if (ahead or former) and removals == self._removals:
             await self._block_member(LogAhead(()) if ahead else OlderLog(()))
 
     def looked(self, member: int, last_entry: int, *, led: bool) -> None:
@@ -223,6 +234,7 @@ class MemberAge:
 
     def member_removed(self) -> None:
         """Forget the former member, because it was removed from etcd and its folder was archived."""
+        self._removals += 1
         self._blocked_file.unlink(missing_ok=True)
         self.stopped, self._own, self._last_progress, self._led = None, None, None, False
         self._compared = True  # the changes that this node had read are no longer on its disk
@@ -285,7 +297,7 @@ class MemberAge:
         The reason is stored on the disk. Only an older disk is not stored as a reason, because the next start detects
         it again.
         """
-        self.stopped = found
+        self.stopped, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self._own, in_use=False, led=False))
         log.warning("database member", detail=f"the database member does not run: {self.problem()}")
         try:
@@ -296,6 +308,8 @@ class MemberAge:
                     await in_thread(write_file, self._blocked_file, encode(BlockedMember(differs=what)))
                 case OlderLog():
                     pass
+            if removals != self._removals:
+                self._blocked_file.unlink(missing_ok=True)
         except OSError as problem:  # a full disk must not end the service
             log.warning("database member", detail=f"{self._blocked_file} cannot be written: {problem}")
 
