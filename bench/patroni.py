@@ -68,6 +68,8 @@ class Patroni(Database):
     @override
     def _switch_on(self, node: str) -> None:
         self._lab.power_on(node, program=None)
+        # Patroni did not rewind the former primary in this lab. Its return is not measured, so it gets a new copy.
+        run(self._lab, node, "rm", "-rf", f"{HOME}/data")
         start(self._lab, node, "sh", "-ec", BOOT)
 
     @override
