@@ -36,7 +36,6 @@ from real_nodes.process_watch import ProcessWatch
 from figures import exit_status, report
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, outages
-from quorate.lab.backends import ROLES
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import LabError, default_folder
 from quorate.lab.probes.probing import probing
@@ -45,6 +44,7 @@ from quorate.runtime.clock import boot_time_s
 
 LAB: Final = "drills"
 KINDS: Final = ("owner", "coordinator", "third")
+OF_EVERY_NODE: Final = ("sentinel", "service", "host", "etcd")
 OF_THE_STORAGE: Final = ("storage", "quorum")
 SLACK_MS: Final = 1000.0
 """Time in addition to the takeover bound: for commits, the start of the web server, and a machine that runs
@@ -81,7 +81,7 @@ HEADING: Final = f"{'node':<12} {'what':<28} {'out ms':>7} {'allowed':>8} {'back
 
 def hurts(*, storage: bool) -> Iterator[tuple[Hurt, ...]]:
     """Return all faults: every process alone, then every pair, killed or stopped."""
-    roles = [role for role in ROLES if storage or role not in OF_THE_STORAGE]
+    roles = (*OF_EVERY_NODE, *(OF_THE_STORAGE if storage else ()))
     for role in roles:
         for how in ("kill", "stop"):
             yield ((role, how),)
