@@ -6,6 +6,8 @@ that vote and the group on its preferred node. It fails if two nodes ever run th
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
@@ -102,6 +104,23 @@ def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster)
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
     machines = report["machines"]
+    assert isinstance(machines, list)
+    assert all(machine["facts"]["sync_ms"] > 0 for machine in machines)
+
+
+@pytest.mark.soak
+def test_validation_waits_for_a_database_member_that_answers_late(cluster: Cluster) -> None:
+    def has_asked() -> bool:
+        return any(entry.event == "validation" for entry in failover_phases.read(cluster.lab.folder, began_s))
+
+    with under_watch(cluster), ThreadPoolExecutor() as pool:
+        began_s = cluster.lab.freeze(PREFERRED_NODE, "etcd")
+        try:
+            report = pool.submit(cluster.read_json, PREFERRED_NODE, "validate")
+            until("the member has missed a question", has_asked)
+        finally:
+            cluster.lab.unfreeze(PREFERRED_NODE)
+        machines = report.result()["machines"]
     assert isinstance(machines, list)
     assert all(machine["facts"]["sync_ms"] > 0 for machine in machines)
 

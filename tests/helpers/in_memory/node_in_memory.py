@@ -138,7 +138,7 @@ class NodeInMemory:
         self.controlled.append((resource, verb, body))
         return self.control_answers.pop(0) if self.control_answers else ControlAnswer(0, problem="it is not open here")
 
-    async def machine_facts(self) -> MachineFacts:
+    async def machine_facts(self, wait_s: float) -> MachineFacts:
         return replace(self.facts, host_name=f"node{self.node}", cluster="alpha", wall_time_s=self.now_s)
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:

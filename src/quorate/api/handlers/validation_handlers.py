@@ -19,10 +19,15 @@ from quorate.model.nodes import NodeSpec
 from quorate.schema.probes import JoiningAnswer, JoiningCheck, ProbePlan, SentProbes
 from quorate.schema.validation import MachineFacts, ValidationReport
 
+OWN_MEMBER_S = 7.0
+"""Seconds that a validation waits for the database member of its node, which may have just started."""
+ASKED_MEMBER_S = 1.0
+"""The same on the other nodes. Their whole answer must arrive within `app.ASK_LIMIT_S`."""
+
 
 async def node_facts(call: Call[NoInput]) -> MachineFacts:
     """Return what this node knows about its machine: software, clock, names and addresses."""
-    return await call.context.machine_facts()
+    return await call.context.machine_facts(ASKED_MEMBER_S)
 
 
 async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
@@ -45,7 +50,7 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
 
     others, own_name = others_up(context), node_name(context.view, context.node)
     own, paths, answers = await asyncio.gather(
-        context.machine_facts(), list_paths(call), asyncio.gather(*map(ask, others))
+        context.machine_facts(OWN_MEMBER_S), list_paths(call), asyncio.gather(*map(ask, others))
     )
     clocks_s[own_name] = 0.0
     found = {own_name: own} | {node.name: facts for node, facts in zip(others, answers, strict=True)}

@@ -123,8 +123,8 @@ class Context(ReadContext, Protocol):
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
         """Return the newest lines that this node has about a resource, without secrets."""
 
-    async def machine_facts(self) -> MachineFacts:
-        """Return what this node knows about its machine. Nothing is changed or disturbed."""
+    async def machine_facts(self, wait_s: float) -> MachineFacts:
+        """Return what this node knows about its machine. Wait at most `wait_s` for its database member."""
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
         """Send packets to machines that want to join. Send none if the plan makes no sense."""

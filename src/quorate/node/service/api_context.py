@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from quorate.control.execution.context import ReplicaChanges
     from quorate.control.execution.resource_types import TypeCatalogue
 
+ASK_AGAIN_S = 0.3
 STORAGE_LIMIT_S = 5.0
 """Seconds to wait for an answer of a quorum storage. A storage that needs more time counts as unfit."""
 
@@ -140,10 +141,10 @@ class ApiContext:
         claimed = await claim_problems(self.store, path) if kind == "block_device" else ()
         return claimed or await quorum_storage_problems(kind, path, limit_s=STORAGE_LIMIT_S)
 
-    async def machine_facts(self) -> MachineFacts:
+    async def machine_facts(self, wait_s: float) -> MachineFacts:
         """Return what this node knows about its machine. The speed of the disk comes from etcd's own counters."""
         facts = await collect_facts(self._context.file_paths)
-        times = await self._sync_times()  # not at the same time: its limits are short, and the facts load much code
+        times = await self._sync_times(wait_s)
         cluster = self.view.cluster.record.name if self.view.cluster is not None else facts.cluster
         sync_ms = round(1000 * times[0] / times[1], 3) if times is not None and times[1] else -1.0
         return replace(facts, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
@@ -157,13 +158,17 @@ class ApiContext:
             return replace(sent, names=names)
         return SentProbes()
 
-    async def _sync_times(self) -> tuple[float, int] | None:
-        endpoint = self._context.own_member_url()
-        try:
-            return durations(await self._context.etcd_client.page(endpoint, "/metrics")) if endpoint else None
-        except EtcdError as problem:
-            log.info("validation", detail=f"the database member did not tell the speed of its disk: {problem!r}")
-            return None
+    async def _sync_times(self, wait_s: float) -> tuple[float, int] | None:
+        """Ask until the member answers. Each request has the short limits that a takeover needs."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(wait_s):
+                while endpoint := self._context.own_member_url():
+                    try:
+                        return durations(await self._context.etcd_client.page(endpoint, "/metrics"))
+                    except EtcdError as problem:
+                        log.info("validation", detail=f"the database member did not tell its speed: {problem!r}")
+                    await asyncio.sleep(ASK_AGAIN_S)
+        return None
 
     def votes_waiting(self) -> str:
         """Return why a change of votes is delayed.
