@@ -274,6 +274,7 @@ def started(cluster: Cluster, node: int, heard: tuple[Heard, ...] = ()) -> tuple
         serial=0, now=0.0, incarnation="", lease_until=0.0, ended="", released_epoch=0, acting=False, heard=heard,
         order=Order(serial=0),
     )  # fmt: skip
+    membership.adopt(report)
     return membership, report
 
 
@@ -308,6 +309,7 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
             acting=True, heard=(other, peer), order=order,
         )  # fmt: skip
+        membership.adopt(report)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order
         asked_for += [request for request in made.requests if request.purpose == purposes.Admit(3)]

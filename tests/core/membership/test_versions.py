@@ -104,6 +104,7 @@ def admissions(cluster: Cluster, node: int) -> list[purposes.Admit]:
             acting=True, heard=(peer,), order=order,
         )  # fmt: skip
         cluster.view.authority.barred = barred(cluster.view, now)
+        membership.adopt(report)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order
         asked += [request.purpose for request in made.requests if isinstance(request.purpose, purposes.Admit)]
@@ -135,5 +136,6 @@ def test_node_with_unfit_software_neither_asks_for_admission_nor_forms_a_cluster
             serial=0, now=0.0, incarnation="", lease_until=0.0, ended="", released_epoch=0, acting=False,
             order=Order(serial=0),
         )  # fmt: skip
+        membership.adopt(report)
         step = membership.step(0.0, cluster.view.authority, report, frozenset())
         assert bool(step.requests) is fit

@@ -79,6 +79,11 @@ class Channel:
         else:
             self._up.send(report)
 
+    @property
+    def has_newer_report(self) -> bool:
+        """True if the service reads a further report together with the present one."""
+        return self._up.has_arrived
+
     def send(self, message: ToSentinel) -> None:
         """Send an order, a renewal or only a sign of progress (None) from the service to the sentinel."""
         if self.connected and not (message is None and self._down.waits):

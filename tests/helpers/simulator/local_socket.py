@@ -50,6 +50,11 @@ class Pipe(Generic[M]):
         """True if there are unread messages."""
         return bool(self._waiting)
 
+    @property
+    def has_arrived(self) -> bool:
+        """True if a message can be read now."""
+        return bool(self._waiting) and self._waiting[0][0] <= self._timeline.now
+
     def last(self) -> M | None:
         """Return the newest unread message; None if all messages were read."""
         return self._waiting[-1][1] if self._waiting else None

@@ -157,7 +157,8 @@ class SimService:
         if self.loop is not None:
             self.loop.report(report)
             self._disk.look(report)
-            self._look()
+            if not self._channel.has_newer_report:  # as in `node.service.sentinel_connection`
+                self._look()
 
     def take_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
         """Let the service process the sentinel's measurements of the paths to other nodes."""

@@ -95,6 +95,7 @@ async def test_node_waits_for_links_no_longer_than_the_limit(capsys: pytest.Capt
 
 def asked(membership: Membership, view: AuthorityView, now: float) -> set[purposes.Purpose]:
     report = replace(REPORT, serial=9, now=now, incarnation="", lease_until=0.0, order=Order(0))
+    membership.adopt(report)
     step = membership.step(now, view, report, frozenset())
     return {request.purpose for request in step.requests if isinstance(request, CommitRequest)}
 

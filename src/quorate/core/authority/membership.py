@@ -179,11 +179,8 @@ class Membership:
 
         `busy` are the purposes of the database requests that are under way.
         """
-        if not self._adopted:
-            # only the first report says what a former service left, so no order is given before the first report
-            if report.order is None:
-                return Step(self._order, (), (), None)
-            self._adopt(report)
+        if not self._adopted:  # no order is given before it is known what a former service left
+            return Step(self._order, (), (), None)
         if view.position.revision == 0 and not self.leaving:
             # This service has read nothing from the database yet, so the orders of the former service stay in force. An
             # order that is made from an empty view would take the lease from a healthy node if the database has a
@@ -220,12 +217,15 @@ class Membership:
         deadline = now if immediate else min(future, default=None)
         return Step(order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s)
 
-    def _adopt(self, report: Report) -> None:
-        """Take over the incarnation and the transactions of unknown outcome from a former service (rule 8)."""
-        self._adopted = True
+    def adopt(self, report: Report) -> None:
+        """Take over the incarnation and the transactions of unknown outcome from a former service (rule 8).
+
+        Only the sentinel's first report names them. Pass it when it arrives: the first step may see a newer report.
+        """
         former = report.order
-        if former is None:
+        if former is None or self._adopted:
             return
+        self._adopted = True
         self.incarnation = former.incarnation
         self._order = former
         self._lease_change.in_use = former.lease_times or self._lease_change.in_use

@@ -48,7 +48,6 @@ def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> ServiceDecisions:
 def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> ServiceDecisions:
     """Return the loop of node 2, which is up with a valid lease and owns group g. Node 1 is the coordinator."""
     loop = new_service(wall_s)
-    loop.membership.incarnation = "2.a"
     loop.hosts_ready = True
     written = {
         f"{keys.SPEC_NODE}1": NodeSpec(node=1, name="n1"),
@@ -243,6 +242,14 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
     assert sentinel.acknowledged(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
         LeaseMoved("2.a", 0.9 + FAST.lease_s, FAST.ending_s),
     )
+
+
+def test_service_continues_the_incarnation_if_two_reports_precede_its_first_step() -> None:
+    """Only the first report has the order of the former service. A busy service reads the next one together with it."""
+    loop = owner_of_a_group()
+    loop.report(replace(REPORT, order=None, lease_until=0.0))
+    loop.step(1.0)
+    assert purposes.RenewLease() in {one.request.purpose for one in loop.take() if isinstance(one, StoreRequest)}
 
 
 def own_stop_taken_back(order: Order) -> bool:

@@ -113,6 +113,7 @@ class ServiceDecisions:
         if former is not None and report.suspended is None and former.suspended is not None:
             self._replicas.resumed(report.now, former.suspended)
             self.view.touched_all = True
+        self.membership.adopt(report)
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation is older than this service, so *stopping* was meant for it
         self._own_lapses.note(report, self._wall_s())
