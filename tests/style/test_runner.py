@@ -125,7 +125,7 @@ def entry(part: str, day: int, *, failed: tuple[str, ...] = (), behaviours: tupl
     return soak.Entry(
         part=part,
         date=f"2026-01-{day:02}",
-        commit="c",
+        commit=f"c{day}",
         result="failed" if failed else "passed",
         seconds=1,
         seed=day,
@@ -145,7 +145,24 @@ RECORD: Final = (
 
 
 def test_parts_that_failed_or_never_ran_are_the_stalest() -> None:
-    assert soak.oldest_first("abcd", RECORD) == ["c", "d", "b", "a"]
+    assert soak.stale_parts("abcd", RECORD, lambda _: False) == ["c", "d", "b", "a"]
+
+
+def test_part_is_not_stale_if_it_has_passed_with_this_product() -> None:
+    assert soak.stale_parts("abcd", RECORD, {"c3", "c4", "c5"}.__contains__) == ["c", "d", "b"]
+
+
+def test_change_of_the_source_makes_a_pass_stale_and_a_change_of_a_page_does_not(tmp_path: Path) -> None:
+    (tmp_path / "src").mkdir()
+    for name in ("src/a.py", "README.md"):
+        (tmp_path / name).write_text("before")
+    for words in ("init", "add .", "-c user.name=test -c user.email= commit --no-gpg-sign -m first"):
+        subprocess.run(("git", *words.split()), cwd=tmp_path, capture_output=True, check=True)
+    (tmp_path / "README.md").write_text("after")
+    assert soak.has_this_product(tmp_path, "HEAD")
+    assert not soak.has_this_product(tmp_path, "HEAD-dirty")
+    (tmp_path / "src/a.py").write_text("after")
+    assert not soak.has_this_product(tmp_path, "HEAD")
 
 
 def test_damaged_lines_of_the_record_are_all_named(tmp_path: Path) -> None:

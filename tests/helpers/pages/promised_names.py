@@ -18,6 +18,7 @@ from pages.type_reference_page import PAGE
 
 from quorate import client
 from quorate.api.openapi.document import openapi
+from quorate.cli.exit_statuses import Exit
 from quorate.cli.main import main
 from quorate.model.common_properties import CLASSES
 from quorate.node.config.settings import Settings
@@ -38,7 +39,8 @@ def promised() -> Names:
 
 def present() -> Names:
     """Return the names that the product has now."""
-    return {place: set(names) for place, names in (*_commands("quorate", main), *_api(), *_files(), *_python())}
+    places = (*_commands("quorate", main), *_api(), *_files(), *_python(), *_monitoring())
+    return {place: set(names) for place, names in places}
 
 
 def broken(before: Names, now: Names) -> list[str]:
@@ -65,6 +67,11 @@ def _api() -> Places:
     yield "codes of problems", re.findall(r"^- \*\*`(\w+)`", PAGE.with_name("messages.md").read_text(), re.MULTILINE)
     for name, schema in document["components"]["schemas"].items():
         yield f"JSON {name}", schema.get("properties", ())
+
+
+def _monitoring() -> Places:
+    yield "exit statuses", (f"{status.name}={status.value}" for status in Exit)
+    yield "metrics", re.findall(r"^\| `(quorate_\w+)", (PAGE.parents[1] / "howto/metrics.md").read_text(), re.MULTILINE)
 
 
 def _files() -> Places:

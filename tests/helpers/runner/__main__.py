@@ -33,13 +33,12 @@ WITHOUT_NODES: Final = COVERAGE / "measured-without-nodes"
 WRITTEN_BY_THE_SOAK: Final = (soak.RECORD, "docs/conformance.md", "docs/conformance.json")
 ANY_ORDER: Final = ("--dist", "worksteal")
 FILE_BY_FILE: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--durations=12")
-STALE_PARTS: Final = 3
 
 
 @click.command(context_settings={"help_option_names": ("-h", "--help")})
 @click.option("--fast", is_flag=True, help="Leave out the tests that need root, etcd or patience, and the coverage.")
 @click.option("--soak", "in_soak", is_flag=True, help="Run the named parts of the soak, or all parts, and record them.")
-@click.option("--stale", is_flag=True, help=f"With --soak: run the {STALE_PARTS} parts whose last pass is oldest.")
+@click.option("--stale", is_flag=True, help="With --soak: run the parts that have not passed with this product yet.")
 @click.option("--list", "only_list", is_flag=True, help="With --soak: show the parts and their last runs. Run nothing.")
 @click.option("--seed", type=click.IntRange(0), metavar="N", help="With --soak: use this seed instead of a new one.")
 @click.argument("names", metavar="[PART]...", nargs=-1)
@@ -60,7 +59,10 @@ def main(*, fast: bool, in_soak: bool, stale: bool, only_list: bool, seed: int |
     if not fast and os.geteuid() != 0 and not shutil.which("sudo"):
         raise click.ClickException("some tests need root: run ./test as root, or install sudo; --fast needs neither")
     if stale:
-        names = tuple(soak.oldest_first(parts, record)[:STALE_PARTS])
+        names = tuple(_stale_parts(parts, record))
+        if not names:
+            print("Every part of the soak has passed with this product.")
+            return
     with _new_run() as run:
         if in_soak:
             for name in dict.fromkeys(names or parts):
@@ -165,10 +167,16 @@ def _behaviours_without_pass(run: Run) -> str:
     return " ".join(line for line, facts in listed.items() if facts["status"] == "tested" and line not in passed)
 
 
+def _stale_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> list[str]:
+    return soak.stale_parts(parts, record, lambda commit: soak.has_this_product(ROOT, commit))
+
+
 def _list_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> None:
+    stale, width = _stale_parts(parts, record), max(map(len, parts))
     for name, last in soak.last_runs(parts, record).items():
         result = f"{last.result} on {last.date[:10]} at {last.commit}, in {last.seconds} s" if last else "has never run"
-        print(f"{name:<18} {result}\n{'':<18} {parts[name].about}")
+        print(f"{name:<{width}} {result}{'; stale' * (name in stale)}\n{'':<{width}} {parts[name].about}")
+    print(f"\n{len(parts) - len(stale)} of {len(parts)} parts have passed with this product.")
 
 
 def _run_part(whole: Run, name: str, part: soak.Part, seed: int) -> None:

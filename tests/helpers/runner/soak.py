@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
@@ -12,6 +13,8 @@ import msgspec
 
 PARTS: Final = "tests/soak.toml"
 RECORD: Final = "tests/soak-record.jsonl"
+PRODUCT: Final = ("src", "packaging", "requirements", "pyproject.toml")
+"""The files that decide what a release does."""
 
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -71,10 +74,21 @@ def last_runs(parts: Iterable[str], record: Sequence[Entry]) -> dict[str, Entry 
     return {part: last.get(part) for part in parts}
 
 
-def oldest_first(parts: Iterable[str], record: Sequence[Entry]) -> list[str]:
-    """Return the parts by the date of their last run. Parts that have never run, or have failed, come first."""
-    dates = {part: run.date if run and run.result == "passed" else "" for part, run in last_runs(parts, record).items()}
-    return sorted(dates, key=dates.__getitem__)
+def has_this_product(root: Path, commit: str) -> bool:
+    """Return True if a recorded commit has the same product as the working tree. False if git does not know it."""
+    words = ("git", "diff", "--quiet", commit, "--", *PRODUCT)
+    return subprocess.run(words, cwd=root, capture_output=True, check=False).returncode == 0
+
+
+def stale_parts(parts: Iterable[str], record: Sequence[Entry], counts: Callable[[str], bool]) -> list[str]:
+    """Return the parts whose last run did not pass on a commit that `counts`.
+
+    Parts that have never run, or have failed, come first, and then those whose pass is oldest.
+    """
+    last = last_runs(parts, record)
+    passes = {part: run for part, run in last.items() if run and run.result == "passed"}
+    stale = [part for part in last if part not in passes or not counts(passes[part].commit)]
+    return sorted(stale, key=lambda part: passes[part].date if part in passes else "")
 
 
 def recorded_behaviours(parts: Iterable[str], record: Sequence[Entry]) -> frozenset[str]:
