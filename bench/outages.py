@@ -190,7 +190,7 @@ def main() -> None:
     takeover_ms = TAKEOVER_MS[options.profile]
     bench = Bench(options.profile, options.runs)
     try:
-        print(f"start of the web server alone: {bench.start_ms:.0f} ms")
+        report("start of the web server alone", bench.start_ms, "ms")
         if "power" in wanted:
             bench.say(
                 "power loss, owner does not lead the store", bench.power(leader=False), takeover_ms, is_takeover=True

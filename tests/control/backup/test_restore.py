@@ -383,6 +383,14 @@ async def test_restore_refuses_a_damaged_incomplete_older_or_newer_backup(world:
         assert await refused(world, archive) == {"backup_damaged", "backup_without_cluster", code}
 
 
+async def test_backup_with_the_level_of_version_1_0_0_is_never_too_old(world: NodeInMemory) -> None:
+    """docs/reference/compatibility.md promises that, also when nodes of that release can no longer join."""
+    await alone(world)
+    backup = read_archive(await kept(world), "it")
+    archive = write_archive(replace(backup.manifest, functional_level=3), entry_lines(backup.entries))
+    assert "backup_older" not in {one.code for one in (await put_back(world, archive, preview=True)).problems}
+
+
 def with_records(archive: bytes, *records: tuple[str, Value | bytes]) -> bytes:
     """Return the backup with these records added, as an attacker could write them."""
     backup = read_archive(archive, "it")

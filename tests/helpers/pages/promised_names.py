@@ -27,6 +27,7 @@ from quorate.schema.configuration import Configuration
 from quorate.sdk import application, author
 
 LIST: Final = Path(__file__).parents[2] / "style/promised_names.json"
+BETWEEN_NODES: Final = re.compile(r"/v1/(join|keys|witness-\w+)")
 Names = dict[str, set[str]]
 """For each place, such as a command: its names, such as the options."""
 Places = Iterator[tuple[str, Iterable[str]]]
@@ -62,7 +63,7 @@ def _commands(words: str, command: click.Command) -> Places:
 def _api() -> Places:
     document: dict[str, Any] = openapi("test")
     for path, methods in document["paths"].items():
-        for method, one in methods.items():
+        for method, one in () if BETWEEN_NODES.fullmatch(path) else methods.items():
             yield f"{method.upper()} {path}", (one["operationId"], *(p["name"] for p in one.get("parameters", ())))
     yield "codes of problems", re.findall(r"^- \*\*`(\w+)`", PAGE.with_name("messages.md").read_text(), re.MULTILINE)
     for name, schema in document["components"]["schemas"].items():
