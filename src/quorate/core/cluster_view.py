@@ -118,6 +118,7 @@ class ClusterView:
         self._name_counts: dict[str, int] = {}
         """How many resources have each name, in lower case."""
         self.assignments: dict[str, Known[Assignment]] = {}
+        self.last_assigned: Known[bytes] | None = None
         self.facts: dict[tuple[int, str], Known[GroupFact]] = {}
         self._facts_of: dict[str, dict[int, Known[GroupFact]]] = {}
         """The same reports by group, because a cluster has many nodes, and few of them have a report about a group."""
@@ -187,7 +188,7 @@ class ClusterView:
             if isinstance(table, dict):
                 table.clear()
         self.cluster_intent = self.formed = self.backup = self.quorum = self.forced = self.key_change = None
-        self.cluster_certificate = self.fault_domains = None
+        self.cluster_certificate = self.fault_domains = self.last_assigned = None
         self.occupancy.clear()
         self.touched_all = True
         self.authority.reset(position, kept)
@@ -286,6 +287,8 @@ class ClusterView:
                 self._make_copy(group)
             self._count_group(group)
             self.touched.add(group)
+        elif key == keys.LAST_ASSIGNED:
+            self.last_assigned = None if value is None else Known(value, revision)
         elif key.startswith(keys.INTENT_GROUP):
             group = key.removeprefix(keys.INTENT_GROUP)
             put(self.intents, group, GroupIntent)

@@ -30,6 +30,8 @@ INTENT_CLUSTER = "intent/cluster"
 INTENT_NODE = "intent/node/"
 INTENT_GROUP = "intent/group/"
 ASSIGNMENT = "assignment/"
+LAST_ASSIGNED = "last-assigned"
+"""An empty record that each transaction with assignments writes again. Its revision guards the next one."""
 FACT = "fact/"
 FactKind = Literal["adapters", "keys", "lapses", "paths", "quorum", "software", "store", "types", "units", "watchdog"]
 """What a node reports under its own key: its network interfaces (`adapters`), its progress in the replacement of the
@@ -125,6 +127,7 @@ REPLICA = (
     "spec/",
     "intent/",
     ASSIGNMENT,
+    LAST_ASSIGNED,
     FACT,
     NAME,
     USER,

@@ -2,7 +2,7 @@
 
 A copy exists as long as it has an assignment. The assignment *run* begins it, and *hold* stops it. The assignment is
 deleted after the node has reported the stop, or was lost with the proof that the group requires. A new copy begins only
-while fewer than `copies` others can be active. Only the coordinator writes assignments, so there are never more.
+while fewer than `copies` others can be active. No decision is executed if it missed an assignment (design §4 rule 14).
 """
 
 from __future__ import annotations

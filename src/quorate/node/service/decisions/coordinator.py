@@ -1,6 +1,7 @@
 """Decide, as coordinator, which assignments of groups are due, and write them in one guarded transaction.
 
-After a transaction, nothing new is decided before the replica shows the result of this transaction. `core.failover`
+Decisions depend on the assignments of other groups, for example the number of copies. A transaction without an answer
+can still be executed later. So each transaction is guarded by the one before it (design §4 rule 14). `core.failover`
 decides why a group moves to another node.
 """
 
@@ -102,8 +103,9 @@ class Coordinator:
         self.next_check_s = min((at_s for at_s in check_times_s if at_s is not None), default=None)
         if not batch.writes:
             return None, [], again
-        guards = (leads, *batch.guards.values())
-        return CommitRequest(purposes.Assign(), guards, tuple(batch.writes.values())), decided, again
+        guards = (leads, guard(keys.LAST_ASSIGNED, view.last_assigned), *batch.guards.values())
+        writes = (*batch.writes.values(), Put(keys.LAST_ASSIGNED, b"{}"))
+        return CommitRequest(purposes.Assign(), guards, writes), decided, again
 
     def _update_waiting(self, group: str, group_result: DecisionResult) -> None:
         if group_result.waits:
@@ -156,7 +158,7 @@ class _Transaction:
     def _guard_rivals(self, placement_state: PlacementState, made: Assignment) -> None:
         """Add guards, so that the transaction fails if an incompatible group was requested meanwhile.
 
-        The assignments of other groups need no guard, because only the coordinator writes assignments.
+        The assignments of other groups need no guard of their own: `keys.LAST_ASSIGNED` stands for all of them.
         """
         view = self._view
         if made.phase != "run" or not wants_online(view.intent(stored_id(made.group))):
