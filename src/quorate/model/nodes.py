@@ -97,6 +97,8 @@ class UpgradeRequest(Value, frozen=True, kw_only=True):
     id: str
     incarnation: str
     """The incarnation of the node that was asked. A node that starts anew has the installed version anyway."""
+    turn: int = 0
+    """The revision of the database on which the request was decided. A later request has a higher one."""
 
 
 class NodeIntent(Value, frozen=True, kw_only=True):

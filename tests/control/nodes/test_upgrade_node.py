@@ -6,12 +6,16 @@ import pytest
 from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory
 
+from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.executor import new_change_context
 from quorate.control.nodes.operations import list_operations
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.control.nodes.upgrade_node import node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
+from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.upgrade_order import next_upgrade, open_upgrade
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.versions import Software
 from quorate.schema.nodes import ResumeRequest
@@ -42,6 +46,21 @@ async def test_nodes_are_upgraded_one_after_the_other_in_the_order_of_the_reques
     assert not list_operations(world).operations
     await ask(world, "node3")
     assert next_upgrade(world.view) == 3, "a node can be upgraded again"
+
+
+async def test_request_from_a_node_with_a_slow_clock_overtakes_no_running_upgrade(world: NodeInMemory) -> None:
+    def ask_with_old_id(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+        return upgrade_node(view, "node1", replace(change_context, audit_id="0" * len(change_context.audit_id)))
+
+    await ask(world, "node2")
+    await run(world, ask_with_old_id)
+    assert next_upgrade(world.view) == 2
+
+
+async def test_request_is_decided_again_if_another_one_came_between(world: NodeInMemory) -> None:
+    late = upgrade_node(world.view, "node1", new_change_context(world, "ann", ""))
+    await ask(world, "node2")
+    assert not (await world.store.commit(late.guards, late.writes)).succeeded
 
 
 async def test_node_that_starts_anew_has_no_open_upgrade_and_delays_no_other_node(world: NodeInMemory) -> None:

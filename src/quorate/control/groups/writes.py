@@ -117,8 +117,10 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
     The group's owner must not have changed, nor the other groups that the check has read.
     """
     known = view.assignments.get(spec.id)
-    if known is None or not (spec.demand or spec.anti_affinity_class_names):
+    if not (spec.demand or spec.anti_affinity_class_names):
         return ()
+    if known is None:
+        return (guard(keys.ASSIGNMENT + spec.id, None),)
     placement_state = PlacementState(view)
     others = incompatible_groups(placement_state, spec)
     if spec.demand:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.control.groups.writes import change_node_intent
+from quorate.control.groups.writes import change_node_intent, guard_node_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.member_timings import can_spare
 from quorate.core.membership.etcd_versions import installed_etcd_problems
@@ -31,9 +31,12 @@ def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) ->
         raise Refused([error("node_stopping", where="node", node=node.name)])
     if problems := installed_etcd_problems(view, node.node):
         raise Refused(problems)
-    request = UpgradeRequest(id=change_context.audit_id, incarnation=member.record.incarnation)
+    request = UpgradeRequest(
+        id=change_context.audit_id, incarnation=member.record.incarnation, turn=view.position.revision
+    )
     wanted = replace(intent, upgrade=request)
-    return change_node_intent(view, node, wanted, change_context, "upgrade", operation=change_context.audit_id)
+    others = tuple(guard_node_intent(view, other) for other in view.nodes if other != node.node)  # their turns
+    return change_node_intent(view, node, wanted, change_context, "upgrade", operation=request.id, guards=others)
 
 
 def node_upgraded(node: int) -> Condition:

@@ -17,10 +17,9 @@ def open_upgrade(view: ClusterView, node: int) -> str:
 def next_upgrade(view: ClusterView) -> int:
     """Return the node that may replace its programs now; 0 if there is none.
 
-    The ids of requests begin with their time, so the oldest request comes first. No node may while another one restarts
-    its member of the database.
+    The request that was written first comes first. No node may while another one restarts its member of the database.
     """
     if any(software_of(view, node).etcd.restarts for node in view.authority.up()):
         return 0
-    waiting = [(request, node) for node in view.authority.up() if (request := open_upgrade(view, node))]
-    return min(waiting, default=("", 0))[1]
+    requests = {node: view.node_intent(node).upgrade for node in view.authority.up() if open_upgrade(view, node)}
+    return min(((one.turn, node) for node, one in requests.items() if one is not None), default=(0, 0))[1]

@@ -28,12 +28,13 @@ from quorate.model.resources.workload import Assignment, wants_online
 from quorate.node.service.decisions.outputs import Decided
 
 ASSIGNMENTS_PER_COMMIT = 1_000
+GUARDS_PER_COMMIT = 1_500
 BYTES_PER_COMMIT = 768 * 1024
 """The most bytes that one transaction with assignments may have.
 
-The database allows 2,048 operations and 1.5 MiB in a transaction. All groups of a lost node should be assigned in one
-transaction. Otherwise their new owners start the first groups at once, and on a busy machine these starts delay the
-next transaction.
+The database allows 2,048 guards, as many writes, and 1.5 MiB in a transaction. All groups of a lost node should be
+assigned in one transaction. Otherwise their new owners start the first groups at once, and on a busy machine these
+starts delay the next transaction.
 """
 
 
@@ -153,17 +154,23 @@ class _Transaction:
             self.guards[place] = guard(place, view.replication.get(decision.new_primary.resource))
             self.writes[place] = Put(place, record)
         self._guard_rivals(placement_state, made)
-        return len(self.writes) < ASSIGNMENTS_PER_COMMIT and self._size_bytes < BYTES_PER_COMMIT
+        has_room = len(self.writes) < ASSIGNMENTS_PER_COMMIT and len(self.guards) < GUARDS_PER_COMMIT
+        return has_room and self._size_bytes < BYTES_PER_COMMIT
 
     def _guard_rivals(self, placement_state: PlacementState, made: Assignment) -> None:
-        """Add guards, so that the transaction fails if an incompatible group was requested meanwhile.
+        """Add guards, so that the transaction fails if this group or an incompatible one was started meanwhile.
 
         The assignments of other groups need no guard of their own: `keys.LAST_ASSIGNED` stands for all of them.
         """
         view = self._view
-        if made.phase != "run" or not wants_online(view.intent(stored_id(made.group))):
+        if made.phase != "run":
             return
-        for other in map(stored_id, incompatible_groups(placement_state, view.groups[stored_id(made.group)].record)):
+        group = view.groups[stored_id(made.group)].record
+        if wants_online(view.intent(group.id)):
+            others = incompatible_groups(placement_state, group)
+        else:  # an offline group is placed without regard to its rivals and its demand
+            others = [group.id] if group.anti_affinity_class_names or group.demand else []
+        for other in map(stored_id, others):
             place, intent = keys.INTENT_GROUP + other, view.intents.get(other)
             self.guards.setdefault(place, guard(place, intent))
 
