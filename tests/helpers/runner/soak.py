@@ -81,7 +81,7 @@ def has_this_product(root: Path, commit: str) -> bool:
 
 
 def stale_parts(parts: Iterable[str], record: Sequence[Entry], counts: Callable[[str], bool]) -> list[str]:
-    """Return the parts whose last run did not pass on a commit that `counts`.
+    """Return the parts that must run again. `counts` says if a pass on a commit is still valid.
 
     Parts that have never run, or have failed, come first, and then those whose pass is oldest.
     """
