@@ -144,6 +144,8 @@ class LocalMember:
         self._missed = 0
         self._ended = False
         """True after the sentinel got the order not to start the removed member again."""
+        self._marked_member = 0
+        """The ID of the learner for which this service has recorded the vote as pending; 0 if there is none."""
 
     @property
     def data_dir(self) -> Path:
@@ -263,8 +265,10 @@ class LocalMember:
                 # A new member refuses to start with an outdated list of members. Another member may have been removed
                 # since the last start.
                 self._start(spec, self._initial(spec, members), new=False)
-            if not spec.vote_pending:
-                await self._record(known, replace(spec, vote_pending=True))
+            if not spec.vote_pending or self._marked_member != mine.id:
+                # The coordinator may be clearing the mark of a former member. A new revision makes that fail.
+                if await self._record(known, replace(spec, vote_pending=True)):
+                    self._marked_member = mine.id
                 return ""
             await in_thread(self._never_voted.unlink, missing_ok=True)
             await in_thread(flush_folder, self._never_voted.parent)  # with this file, a voter's data would be deleted
@@ -312,6 +316,6 @@ class LocalMember:
             for m in sorted(members, key=lambda member: member.id)
         )
 
-    async def _record(self, known: Known[NodeSpec], spec: NodeSpec) -> None:
+    async def _record(self, known: Known[NodeSpec], spec: NodeSpec) -> bool:
         key = f"{keys.SPEC_NODE}{spec.node}"
-        await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(spec))])
+        return (await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(spec))])).succeeded

@@ -73,6 +73,8 @@ class VoterTask:
             try:
                 members = await context.etcd_client.members(timeout_s=context.etcd_client.brief_s)
                 context.store_members, pause_s = members, CHECK_INTERVAL_S
+                if known != self._decision_inputs():
+                    continue  # a new record may be about a member that this list does not have yet
                 step = votes.next_vote_step(self.vote_state(members)) if context.leads() else None
                 if step is not None:
                     await self._execute(step)
