@@ -13,7 +13,7 @@ from typing import TypeVar
 import httpx2
 import msgspec
 import pytest
-from loop_clock import leap
+from loop_clock import leap, virtual_time
 from servers.etcd_members import EtcdMembers, running_members
 from servers.etcd_pki import certificates, client_context
 from servers.http2_server import (
@@ -36,7 +36,7 @@ from servers.http2_server import (
     result,
 )
 
-from quorate.adapters.etcd.client import EtcdClient
+from quorate.adapters.etcd.client import LONG_PAUSE_S, EtcdClient
 from quorate.adapters.etcd.connections import Connections
 from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
@@ -249,6 +249,50 @@ async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_calle
         await asyncio.wait([impatient])
         await etcd_client.status(url)
         assert (impatient.cancelled(), streams) == (True, [1, 3, next_stream])
+
+
+async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_path: Path) -> None:
+    """After each refusal, etcd resets the stream. A new connection for each attempt took half of the services' time."""
+    with running_members(tmp_path, ["a", "b"]) as members:
+        members.kill("b")
+        url = members.client_url("a")
+        async with asyncio.timeout(PATIENCE_S), EtcdClient([url]) as etcd_client:
+            while (await etcd_client.status(url, timeout_s=PATIENCE_S)).leader:  # noqa: ASYNC110
+                await asyncio.sleep(0.05)
+            for _ in range(5):
+                with pytest.raises(Refused):
+                    await anext(etcd_client.watch(url, WATCH, silence_s=PATIENCE_S))
+                await etcd_client.status(url, timeout_s=PATIENCE_S)
+            (*_, connection), *others = etcd_client._connections._unused
+            assert (connection._stream > 20, others) == (True, [])
+
+
+@pytest.mark.parametrize("repeatable", [False, True])
+async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers(*, repeatable: bool) -> None:
+    asked, works = list[int](), False
+
+    def answer(stream: int) -> bytes:
+        asked.append(stream)
+        return message(stream) + result(stream) if works else refusal(stream, 14, "etcdserver: no leader")
+
+    async def attempts_in(seconds: float) -> int:
+        asked.clear()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                while True:
+                    with suppress(EtcdError):
+                        await etcd_client.txn(PUT, timeout_s=0.3, repeatable=repeatable)
+                    await asyncio.sleep(0.02)
+        return len(asked)
+
+    async with http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+        with virtual_time():
+            for answers_in_between in (True, False, False):
+                assert await attempts_in(10.0) > 400, "no takeover must wait"
+                assert 20 < await attempts_in(10.0) < 2 * 10.0 / LONG_PAUSE_S
+                works = answers_in_between
+                await (attempts_in(0.5) if works else asyncio.sleep(60.0))  # an old failure says nothing about now
+                works = False
 
 
 async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import math
 import ssl
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from types import TracebackType
@@ -67,6 +68,11 @@ RETRY_PAUSE_S = 0.02
 """The pause between two rounds over all endpoints, in seconds. Without a pause, refused connections would cause a busy
 loop."""
 
+LONG_PAUSE_S = 0.2
+LONG_FAILURE_LIMITS = 40
+"""If the database has failed for so many connection limits (10 s by default), each failure is followed by the long
+pause. No election and no takeover lasts that long."""
+
 ADMIN_S = 5.0
 """The time limit for changes of the members and for other rare calls, in seconds."""
 
@@ -97,6 +103,8 @@ class EtcdClient:
         self._doubtful: frozenset[str] = frozenset()
         self._waits: dict[asyncio.Timeout, str] = {}
         """The endpoint of each watch that waits for its next message, by the time limit with which the wait can end."""
+        self._fails_since = self._failed_at = -math.inf
+        """The times of the first and the last of the failures that have followed each other without an answer."""
         self.tls = tls
         self._connections = Connections(tls, connect_s)
 
@@ -128,6 +136,15 @@ class EtcdClient:
         The limit is longer than an election. So such a call waits for a new leader, and does not change the endpoint.
         """
         return 1.6 * self._connections.connect_s
+
+    @property
+    def retry_pause_s(self) -> float:
+        """The seconds that a caller should wait after a failure. The pause is longer while the database is lost."""
+        failed_s = self._failed_at - self._fails_since if self._has_just_failed() else 0.0
+        return LONG_PAUSE_S if failed_s > LONG_FAILURE_LIMITS * self._connections.connect_s else RETRY_PAUSE_S
+
+    def _has_just_failed(self) -> bool:
+        return asyncio.get_running_loop().time() - self._failed_at < 2 * self.brief_s
 
     async def use_tls(self, tls: ssl.SSLContext) -> None:
         """Use this certificate and authority for new connections.
@@ -343,17 +360,25 @@ class EtcdClient:
                     min(left_s, max(attempt_s, self._attempt_s)) if repeatable and len(order) > 1 else left_s
                 )
                 try:
-                    return await self._post(endpoint, call, request, kind, attempt_limit_s)
+                    answer = await self._post(endpoint, call, request, kind, attempt_limit_s)
                 except EtcdError as error:
                     if error.is_final:
                         raise
+                    self._fails_since, self._failed_at = self._fails_since if self._has_just_failed() else now(), now()
                     self.avoid(endpoint)  # the caller's next call then asks another endpoint first
                     if not (repeatable or error.proves_not_executed):
                         raise
                     last = error
-            if not repeatable or deadline - now() <= RETRY_PAUSE_S:
-                raise last
-            await asyncio.sleep(RETRY_PAUSE_S)
+                else:
+                    self._failed_at = -math.inf
+                    return answer
+            pause_s, left_s = self.retry_pause_s, deadline - now()
+            if repeatable and left_s > pause_s:
+                await asyncio.sleep(pause_s)
+                continue
+            if pause_s == LONG_PAUSE_S:  # otherwise the caller would ask again at once
+                await asyncio.sleep(min(pause_s, left_s))
+            raise last
 
     async def _post(
         self,

@@ -206,6 +206,8 @@ class Connection(asyncio.Protocol):
             case StreamEnded():
                 self._ended = True
                 self._wake()
+            case StreamReset(stream_id=stream) if self._ended or stream != self._stream:
+                pass  # the answer is complete, and the server wants no more of its request (RFC 9113, section 8.1)
             case StreamReset(error_code=code):
                 self._fail(f"the server ended the request (HTTP/2 error {int(code)})")
             case _:

@@ -18,7 +18,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 
-from quorate.adapters.etcd.client import RETRY_PAUSE_S, EtcdClient
+from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError, Refused
 from quorate.adapters.etcd.messages import (
     Compare,
@@ -148,7 +148,7 @@ class EtcdStore:
                     self._etcd_client.avoid(endpoint)
             except EtcdError:
                 self._etcd_client.avoid(endpoint)
-                await asyncio.sleep(RETRY_PAUSE_S)
+                await asyncio.sleep(self._etcd_client.retry_pause_s)
 
     async def compact(self, revision: int) -> None:
         """Delete the history up to `revision`.
