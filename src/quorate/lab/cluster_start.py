@@ -9,6 +9,7 @@ moment. Therefore a command that fails at first is repeated until the node is re
 
 from __future__ import annotations
 
+import json
 import subprocess
 import time
 from collections.abc import Callable, Sequence
@@ -87,6 +88,16 @@ class Recipe:
             self.share_quorum(first)
         if self.plan.quorum == "share":
             self.share_record(first)
+
+    def wait_until_up(self) -> None:
+        """Wait until the cluster has admitted all its nodes, but not longer than `READY_LIMIT_S`."""
+        deadline_s = time.monotonic() + READY_LIMIT_S * self.plan.slow
+        while time.monotonic() < deadline_s:
+            listed = json.loads(self.run_with_retries(self.plan.node_machines[0], "node", "list", "--json"))
+            if all(node["state"] == "up" for node in listed["nodes"]):
+                return
+            time.sleep(RETRY_PAUSE_S)
+        self.say("not all nodes are up yet; see why: quorate lab exec 1 -- quorate status")
 
     def share_quorum(self, machine: Machine) -> None:
         """Use the folder that all machines share as the quorum storage, and wait until the quorum resource votes."""

@@ -145,7 +145,9 @@ def up(
 
 def _start_cluster(made: Lab) -> None:
     try:
-        made.recipe(say).bring_up()
+        recipe = made.recipe(say)
+        recipe.bring_up()
+        recipe.wait_until_up()
     except LabError as failure:
         print_problem(failure.problem)
         raise LabError("lab_incomplete", lab=made.plan.name, folder=made.folder) from failure
