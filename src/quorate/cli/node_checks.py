@@ -21,7 +21,7 @@ def with_findings(changed: ChangeResponse, found: tuple[Problem, ...]) -> Change
     told = {("type_misses_something", one.where) for one in found}
     told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
     others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
-    return replace(changed, warnings=(*found, *others))
+    return replace(changed, warnings=(*dict.fromkeys(found), *others))
 
 
 def node_warnings(session: Session, question: CanRunRequest, *, needs_address: bool = False) -> tuple[Problem, ...]:

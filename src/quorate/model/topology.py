@@ -88,6 +88,8 @@ class PathsFact(Value, frozen=True, kw_only=True):
     node: int
     incarnation: str
     heard: dict[str, tuple[int, ...]] = {}
+    missed: tuple[str, ...] = ()
+    """The incarnations of the nodes that some row of `heard` lacks. The report says nothing against a later one."""
     blocked: dict[str, tuple[int, ...]] = {}
     """Nodes whose heartbeats arrive on the network, although they do not receive the heartbeats of this node."""
     loses_large_packets: dict[str, tuple[int, ...]] = {}

@@ -83,7 +83,7 @@ def matrix_page(matrix: PathMatrix) -> Page:
     sections = []
     for network in dict.fromkeys(path.network for path in matrix.paths):
         paths = {(path.hearer, path.sender): path for path in matrix.paths if path.network == network}
-        names = sorted({name for pair in paths for name in pair})
+        names = dict.fromkeys((*(hearer for hearer, _ in paths), *(sender for _, sender in paths)))
         rows = tuple(
             (hearer, *("·" if hearer == sender else _path_cell(paths.get((hearer, sender))) for sender in names))
             for hearer in names

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from in_memory.commands_run import Command, make_group, make_resource, refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
+from in_memory.small_views import paths_report
 
 from quorate.control.cluster import networks
 from quorate.control.cluster.properties import change_cluster
@@ -17,7 +18,7 @@ from quorate.core.network.discovery import discover, networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.topology import AdapterFact, AdaptersFact, PathsFact
+from quorate.model.topology import AdapterFact, AdaptersFact
 from quorate.schema.changes import NewName, PropertyChange
 
 
@@ -45,7 +46,7 @@ async def hear(world: NodeInMemory, **rows: tuple[str, str, str]) -> None:
     ids = {known.record.name: known.record.id for known in world.view.networks.values()}
     for node in (1, 2, 3):
         heard = {ids[name]: tuple(int(digit) for digit in words[node - 1]) for name, words in rows.items()}
-        await world.put((keys.fact(node, "paths"), PathsFact(node=node, incarnation=f"{node}.a", heard=heard)))
+        await world.put((keys.fact(node, "paths"), paths_report(node, heard, 3)))
 
 
 def setting(name: str, **properties: PropertyValue) -> Command:

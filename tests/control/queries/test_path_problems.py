@@ -63,6 +63,20 @@ def test_node_that_was_just_stopped_does_not_count_as_running() -> None:
     assert "has not asked to be admitted" in steps_to_bring_node_up(made.view, 3, 0.0)[0], "it was started again"
 
 
+def test_lost_node_of_a_large_cluster_does_not_count_as_running_while_the_reports_are_old() -> None:
+    made = cluster(" ".join(["12345678"] * 8))
+    made.member(8, up=False)
+    assert steps_to_bring_node_up(made.view, 8, 0.0) == ("start node n8 on its machine: systemctl start quorate",)
+    made.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", heard={"net": (2, 8)}))
+    assert "has not asked to be admitted" in steps_to_bring_node_up(made.view, 8, 0.0)[0]
+
+
+def test_direction_that_was_reported_as_silent_a_moment_ago_is_not_called_working() -> None:
+    made = cluster("2 13 2")
+    made.view.blocked_pairs = frozenset({(1, 3)})
+    assert problem_texts(made) == ["node n1 reaches the database, but does not receive the heartbeats of node n3"]
+
+
 def test_status_names_the_direction_and_the_port_of_blocked_heartbeats() -> None:
     """The firewall of node 1 drops heartbeats of node 3. Those of node 1 reach node 3."""
     made = cluster("2 13 2", blocked="- - 1")

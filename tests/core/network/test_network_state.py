@@ -5,12 +5,16 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from in_memory.small_views import Cluster
+from in_memory.small_views import Cluster, paths_report
 
 from quorate.core.network.network_state import NetworkStatus, network_status
+from quorate.core.network.paths import PathState
 from quorate.model import keys
+from quorate.model.base import decode
 from quorate.model.nodes import NodeSpec
+from quorate.model.records import Put
 from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec, PathsFact
+from quorate.node.service.decisions.node_facts import paths_fact
 
 NETWORK = NetworkSpec(id="net", name="a", prefixes=("10.77.1.0/24",))
 
@@ -30,7 +34,7 @@ def cluster(rows: str, *, down: str = "", no_link: str = "", role: str = "both")
         made.put(keys.fact(node, "adapters"), AdaptersFact(node=node, incarnation=f"{node}.a", adapters=(card,)))
         if word != "?":
             heard = tuple(int(digit) for digit in word if digit.isdigit())
-            made.put(keys.fact(node, "paths"), PathsFact(node=node, incarnation=f"{node}.a", heard={"net": heard}))
+            made.put(keys.fact(node, "paths"), paths_report(node, {"net": heard}, len(words)))
         made.member(node, up=str(node) not in down)
     return network_status(made.view, network)
 
@@ -86,11 +90,35 @@ def test_reports_of_a_former_incarnation_do_not_change_the_state_of_a_network() 
     made.put(keys.SPEC_NETWORK + "net", NETWORK)
     for node in (1, 2):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
-        made.put(keys.fact(node, "paths"), PathsFact(node=node, incarnation=f"{node}.a", heard={"net": ()}))
+        made.put(keys.fact(node, "paths"), paths_report(node, {"net": ()}, 2))
     assert words(network_status(made.view, NETWORK)) == "down failed failed"
     made.member(1, incarnation_id="b")
     made.member(2, incarnation_id="b")
     assert words(network_status(made.view, NETWORK)) == "up up up"
+
+
+def test_report_from_before_the_return_of_a_node_does_not_partition_the_network() -> None:
+    """In a large cluster, the reports come seconds later. The status once advised to take all networks out of use."""
+    made = Cluster(3)
+    made.put(keys.SPEC_NETWORK + "net", NETWORK)
+    for node in (1, 2, 3):
+        made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
+
+    def report_without_node_3() -> None:
+        for node in (1, 2):
+            paths = [PathState(other, "a", other != 3, 0, 0, 0, 0) for other in (1, 2, 3) if other != node]
+            request = paths_fact(made.view, node, paths, frozenset(), ())
+            assert request is not None
+            (write,) = request.writes
+            assert isinstance(write, Put)
+            made.put(write.key, decode(write.value, PathsFact, write.key))
+
+    made.member(3, up=False)
+    report_without_node_3()
+    made.member(3, incarnation_id="b")
+    assert words(network_status(made.view, NETWORK)) == "up up up up"
+    report_without_node_3()
+    assert words(network_status(made.view, NETWORK)) == "partitioned up up failed"
 
 
 @pytest.mark.conformance("NW-12")

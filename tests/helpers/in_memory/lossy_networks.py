@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from in_memory.node_in_memory import NodeInMemory
+from in_memory.small_views import paths_report
 
 from quorate.core.network.paths import PathState
 from quorate.model import keys
-from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec, PathsFact
+from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec
 
 
 async def add_networks(world: NodeInMemory) -> None:
@@ -22,7 +23,7 @@ async def add_networks(world: NodeInMemory) -> None:
         heard = {"a": others, "b": (2,) if node == 1 else others}
         cards = tuple(AdapterFact(name=f"eth{n - 1}", addresses=(f"127.0.{n}.{node}/24",)) for n in (1, 2))
         await world.put(
-            (keys.fact(node, "paths"), PathsFact(node=node, incarnation=f"{node}.a", heard=heard)),
+            (keys.fact(node, "paths"), paths_report(node, heard, 3)),
             (keys.fact(node, "adapters"), AdaptersFact(node=node, incarnation=f"{node}.a", adapters=cards)),
         )
     world.path_states = (

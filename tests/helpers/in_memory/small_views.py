@@ -21,6 +21,7 @@ from quorate.model.resources.workload import (
     ResourceFact,
     ResourceSpec,
 )
+from quorate.model.topology import PathsFact
 
 
 class Cluster:
@@ -115,3 +116,10 @@ class Cluster:
         assert decision is not None
         self.put(keys.ASSIGNMENT + group, decision.assignment)
         return decision.assignment
+
+
+def paths_report(node: int, heard: dict[str, tuple[int, ...]], nodes: int) -> PathsFact:
+    """Return which nodes `node` hears on each network, in a cluster whose `nodes` have their first incarnation."""
+    others = (other for other in range(1, nodes + 1) if other != node)
+    missed = tuple(f"{other}.a" for other in others if any(other not in row for row in heard.values()))
+    return PathsFact(node=node, incarnation=f"{node}.a", heard=heard, missed=missed)

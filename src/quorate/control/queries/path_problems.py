@@ -51,15 +51,15 @@ def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
 
     If no node hears any other node, return only one problem for the whole cluster.
     """
-    dead, up = possibly_down(view), len(view.authority.up())
-    pairs = {pair for pair in find_blocked_pairs(view) & view.blocked_pairs if dead.isdisjoint(pair)}
+    dead, up, reported = possibly_down(view), len(view.authority.up()), find_blocked_pairs(view)
+    pairs = {pair for pair in reported & view.blocked_pairs if dead.isdisjoint(pair)}
     if up > 2 and len(pairs) == up * (up - 1):
         ports = sorted({known.record.heartbeat_port for known in view.nodes.values()})
         return [error("heartbeats_blocked_everywhere", where="cluster", ports=", ".join(map(str, ports)))]
     found = []
     for node in sorted({hearer for hearer, _ in pairs}):
         missing = sorted(sender for hearer, sender in pairs if hearer == node)
-        hear_it = [other for other in missing if (other, node) not in pairs]
+        hear_it = [other for other in missing if (other, node) not in reported]
         name, port, senders = node_name(view, node), view.nodes[node].record.heartbeat_port, _names(view, missing)
         where, hearers = f"node.{name}", _names(view, hear_it)
         if hear_it:

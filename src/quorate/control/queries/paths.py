@@ -46,8 +46,8 @@ def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
     for node in others_up(context):
         if node.node not in answers:
             paths += _recorded_paths(view, node.node)
-    up = {node_name(view, node) for node in view.authority.up()}
-    shown = sorted((p for p in paths if p.sender in up), key=lambda p: (p.network, p.hearer, p.sender))
+    up = {node_name(view, node): node for node in view.authority.up()}
+    shown = sorted((p for p in paths if p.sender in up), key=lambda p: (p.network, up.get(p.hearer, 0), up[p.sender]))
     return PathMatrix(as_of=as_of(context), paths=tuple(shown))
 
 

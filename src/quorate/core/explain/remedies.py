@@ -15,7 +15,7 @@ from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.quarantine import is_needed, quarantine
 from quorate.core.membership.versions import incompatibility, version_to_install
-from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
+from quorate.core.network.blocked_heartbeats import are_paths_late, is_blocked_from_joining
 from quorate.core.placement.choose import place
 from quorate.core.placement.filters import Demands, demands, missing_capacity, rule_against
 from quorate.core.placement.state import PlacementState
@@ -42,12 +42,14 @@ def runs_without_admission(view: ClusterView, node: int) -> bool:
     """Return True if a node runs although it is not up: it asks to be admitted, or other nodes hear it.
 
     If the node was stopped, only reports that are newer than the stop count: older reports say that other nodes hear
-    it.
+    it. In a large cluster, this is also true for a node that was lost.
     """
     if node in view.authority.up():
         return False
     member = view.authority.members.get(node)
-    left_at = member.revision if member is not None and member.record.proof == "released" else 0
+    left_at = (
+        member.revision if member is not None and (member.record.proof == "released" or are_paths_late(view)) else 0
+    )
     return node in view.authority.joins or any(
         node in heard and view.paths[other].revision > left_at
         for other in view.authority.up()

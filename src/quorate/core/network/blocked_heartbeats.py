@@ -17,13 +17,18 @@ Pair = tuple[int, int]
 """Two nodes, of which the first does not hear the second."""
 
 
+def are_paths_late(view: ClusterView) -> bool:
+    """Return True if the cluster is so large that its nodes wait for their turn before they write their paths."""
+    return len(view.nodes) > MAX_VOTERS
+
+
 def paths_turn_s(view: ClusterView, node: int, timings: Timings) -> float:
     """Return how many seconds a node waits before it writes which nodes it hears (decision 0269).
 
     When a node joins or fails, every other node writes a new report. All nodes must read all these reports. So in
     a large cluster, the reports come one after the other, and only when a takeover is over.
     """
-    if len(view.nodes) <= MAX_VOTERS:
+    if not are_paths_late(view):
         return 0.0
     return 2 * (timings.takeover_bound_s + sum(other < node for other in view.nodes) * timings.heartbeat_s)
 

@@ -100,14 +100,16 @@ def _carries(view: ClusterView, interface: NetworkInterface) -> bool:
 def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
     """Return the nodes that `node` hears on the network, as `node` reported in its present incarnation.
 
-    Return None if `node` has not reported yet.
+    Return None if `node` has not reported yet. A node that was admitted after the report counts as heard.
     """
     known = view.paths.get(node)
     member = view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return None
     fact: PathsFact = known.record
-    return fact.heard.get(network.id)
+    row = fact.heard.get(network.id)
+    newer = (other for other, one in view.authority.members.items() if one.record.incarnation not in fact.missed)
+    return None if row is None else (*row, *newer)
 
 
 def _reached(view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkInterface]) -> dict[int, frozenset[int]]:

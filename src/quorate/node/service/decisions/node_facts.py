@@ -62,10 +62,13 @@ def paths_fact(
                 found.setdefault(networks[path.network], []).append(path.node)
         return {network: tuple(sorted(nodes)) for network, nodes in sorted(found.items())}
 
+    heard = dict.fromkeys(sorted({networks[path.network] for path in here}), ()) | rows(lambda path: path.heard)
+    others = (known.record for other, known in sorted(view.authority.members.items()) if other != node)
     ours = PathsFact(
         node=node,
         incarnation=member.record.incarnation,
-        heard=dict.fromkeys(sorted({networks[path.network] for path in here}), ()) | rows(lambda path: path.heard),
+        heard=heard,
+        missed=tuple(other.incarnation for other in others if any(other.node not in row for row in heard.values())),
         blocked=rows(lambda path: path.received and (not path.heard or path.node in not_hearing_us)),
         loses_large_packets=rows(lambda path: path.loses_large_packets),
         duplicate_nodes=duplicate_nodes,
