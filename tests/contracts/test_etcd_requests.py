@@ -13,7 +13,7 @@ from typing import TypeVar
 import httpx2
 import msgspec
 import pytest
-from loop_clock import leap, virtual_time
+from loop_clock import leap
 from servers.etcd_members import EtcdMembers, running_members
 from servers.etcd_pki import certificates, client_context
 from servers.http2_server import (
@@ -267,6 +267,7 @@ async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_pat
             assert (connection._stream > 20, others) == (True, [])
 
 
+@pytest.mark.usefixtures("in_virtual_time")
 @pytest.mark.parametrize("repeatable", [False, True])
 async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers(*, repeatable: bool) -> None:
     asked, works = list[int](), False
@@ -281,18 +282,17 @@ async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers
             async with asyncio.timeout(seconds):
                 while True:
                     with suppress(EtcdError):
-                        await etcd_client.txn(PUT, timeout_s=0.3, repeatable=repeatable)
+                        await client.txn(PUT, timeout_s=0.3, repeatable=repeatable)
                     await asyncio.sleep(0.02)
         return len(asked)
 
-    async with http2_server(answer) as url, EtcdClient([url]) as etcd_client:
-        with virtual_time():
-            for answers_in_between in (True, False, False):
-                assert await attempts_in(10.0) > 400, "no takeover must wait"
-                assert 20 < await attempts_in(10.0) < 2 * 10.0 / LONG_PAUSE_S
-                works = answers_in_between
-                await (attempts_in(0.5) if works else asyncio.sleep(60.0))  # an old failure says nothing about now
-                works = False
+    async with http2_server(answer) as url, EtcdClient([url]) as client:
+        for answers_in_between in (True, False, False):
+            assert await attempts_in(10.0) > 400, "no takeover must wait"
+            assert 20 < await attempts_in(10.0) < 2 * 10.0 / LONG_PAUSE_S
+            works = answers_in_between
+            await (attempts_in(0.5) if works else asyncio.sleep(60.0))  # an old failure says nothing about now
+            works = False
 
 
 async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path: Path) -> None:
