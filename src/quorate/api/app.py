@@ -62,6 +62,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.objects import AsOf
 from quorate.schema.previews import Preview
 from quorate.schema.problems import ProblemDocument
+from quorate.schema.properties import PropertyList
 from quorate.schema.users import SignInRequest
 from quorate.wire.request_body import receive_body
 
@@ -171,6 +172,7 @@ def _make_endpoint(
         if text_width is not None:
             return _mark_outdated(context, PlainTextResponse(await text_of(answer, text_width), headers=_NOT_STORED))
         pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed
+        large = large or isinstance(answer, PropertyList)  # it has megabytes in a large cluster
         content = await in_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
         return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
