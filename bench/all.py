@@ -1,6 +1,6 @@
 """Run the benchmarks one after the other, print all figures in one table, and compare them with the last kept run.
 
-    bench/all [--quick] [--keep] [BENCHMARK ...]
+    bench/all [--quick] [--keep] [--stale] [BENCHMARK ...]
 
 The exit status is 1 if a benchmark failed, or if a figure got clearly worse. A target that is missed as before does not
 change the exit status; the table shows it. Neither does a benchmark that is left out, because its program is missing.
@@ -16,11 +16,13 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
+
+from runner.soak import has_this_product
 
 import comparison
 import curves
@@ -120,6 +122,13 @@ def main() -> int:
     except Damaged as damage:
         print(f"a kept run cannot be read: {damage}; restore the file with git, or delete it", file=sys.stderr)
         return 2
+    machine = this_machine()
+    if options.stale:
+        done = kept_commands(kept, machine, lambda commit: has_this_product(FOLDER.parent, commit))
+        commands = {command: limit_min for command, limit_min in commands.items() if command not in done}
+        if not commands:
+            print("These benchmarks have kept figures for this product and this machine. Nothing is left to run.")
+            return 0
     cores = os.cpu_count() or 1
     if (load := cores - idle_cores(3.0)) > BUSY * cores:
         print(f"Other programs use this machine (load {load:.1f}), so that times are longer than they should be.")
@@ -147,20 +156,24 @@ def main() -> int:
         took = f"{time.monotonic() - began_s:.0f} s, {stolen[command]:.1f} % stolen"
         print(f"{'FAILED after ' if problem else ''}{took}", flush=True)
         if options.keep and stolen[command] > DISTURBED_PERCENT:
-            problem = problem or "not kept, because the host has stolen processor time; run this benchmark again"
+            problem = problem or "not kept, because the host has stolen processor time; repeat it with --stale"
         if problem:
             failures[command] = problem.splitlines()[0]
             print(problem, flush=True)
-    machine = this_machine()
     compared = [comparison.compare(one, command, machine, kept) for command in figures for one in figures[command]]
     print("", *plain_lines(comparison.page(compared, failures, left_out)), sep="\n")
-    new = run_to_keep(machine, figures, stolen)
+    new = run_to_keep(machine, {command: figures[command] for command in figures if command not in failures}, stolen)
     if options.keep and not new.figures:
         print("\nnothing was kept, because nothing was measured without a disturbance")
     elif options.keep:
         print(f"\nkept in {comparison.write(RESULTS, new)}")
         curves.PICTURE.write_text(curves.picture(comparison.read(RESULTS)))
     return int(bool(failures) or any(one.is_clearly_worse for one in compared))
+
+
+def kept_commands(kept: Iterable[Run], machine: str, counts: Callable[[str], bool]) -> set[str]:
+    """Return the benchmarks that need not run again. `counts` says if the figures of a commit are still valid."""
+    return {command for one in kept if one.machine == machine and counts(one.commit) for command in one.figures}
 
 
 def stolen_percent(before: str, after: str) -> float:
@@ -186,6 +199,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("benchmarks", nargs="*", metavar="BENCHMARK", help=f"run only these: {', '.join(names)}")
     parser.add_argument("--quick", action="store_true", help="run the short version of each benchmark that has one")
     parser.add_argument("--keep", action="store_true", help="keep the figures in bench/results/ for later comparisons")
+    parser.add_argument("--stale", action="store_true", help="leave out what has kept figures for this product")
     options = parser.parse_args()
     if unknown := [name for name in options.benchmarks if name not in names]:
         parser.error(f"there is no benchmark {', '.join(unknown)}; choose from {', '.join(names)}")

@@ -20,7 +20,6 @@ from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, KeyValue, Position, Put
 from quorate.model.resources.workload import (
-    Assignment,
     GroupFact,
     GroupIntent,
     GroupSpec,
@@ -133,9 +132,7 @@ def main() -> None:
     request, _, _ = world.coordinator.assign(touched)
     loss_s = time.perf_counter() - began
     assert request is not None
-    moved = sum(
-        isinstance(decode(w.value, Assignment, w.key), Assignment) for w in request.writes if isinstance(w, Put)
-    )
+    moved = sum(write.key.startswith(keys.ASSIGNMENT) for write in request.writes)
     size = f"{GROUPS} groups on {NODES} nodes"
     report(f"decision: full placement of {size}", 1000 * placement_s, "ms", 1000 * PLACEMENT_S)
     note = f"it had {owned} groups, {moved} are in the first batch"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from all import BENCHMARKS, FOLDER, run, run_to_keep, stolen_percent
+from all import BENCHMARKS, FOLDER, kept_commands, run, run_to_keep, stolen_percent
 from comparison import Comparison, Run, compare, page, read, write
 from curves import picture
 from figures import LEFT_OUT, Figure
@@ -126,6 +126,18 @@ def test_benchmark_is_not_kept_if_the_host_has_stolen_its_processor_time() -> No
     }
     made = run_to_keep("here", {"calm": [MOVE], "disturbed": [MOVE]}, stolen)
     assert (list(made.figures), made.stolen_percent) == (["calm"], {"calm": 1.0, "disturbed": 20.0})
+
+
+def test_only_figures_of_this_machine_and_this_product_save_a_run() -> None:
+    former = Run(date="", commit="old", machine="here", figures={"idle": {}})
+    runs = [kept("", 1.0), kept("", 1.0, machine="there", command="sizes"), former]
+    assert kept_commands(runs, "here", lambda commit: commit == "abc") == {"outages"}
+
+
+@pytest.mark.slow
+def test_benchmark_of_decisions_still_fits_the_records() -> None:
+    figures, problem = run(FOLDER / "placement_speed.py", (), 600.0)
+    assert (problem, bool(figures)) == ("", True)
 
 
 def test_curve_has_the_newest_value_of_each_size() -> None:
