@@ -56,8 +56,15 @@ def processes(scenario: Scenario, name: str) -> tuple[list[int], list[int]]:
     pids = scenario.lab.backend.processes(scenario.lab.machine(name))
     roles = processes_by_role(pids)
     counted = [pid for found in roles.values() for pid in found]
-    helpers = [p for p in pids if b"quorate.adapters.process.helper" in Path(f"/proc/{p}/cmdline").read_bytes()]
-    return counted + [pid for pid in helpers if pid not in counted], roles.get("sentinel", [])
+    return counted + [pid for pid in pids if pid not in counted and is_helper(pid)], roles.get("sentinel", [])
+
+
+def is_helper(pid: int) -> bool:
+    """Return True for the process helper of a resource host, and False for other processes, also if they have ended."""
+    try:
+        return b"quorate.adapters.process.helper" in Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return False
 
 
 def processor_percent(pids: list[int], seconds: float) -> float:

@@ -24,6 +24,7 @@ import idle
 from figures import exit_status, report, report_runs
 from other_clusters import LIMIT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
+from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.cluster_start import wait_for_processors
 from quorate.lab.plan import MAX_NODES, default_folder
@@ -90,6 +91,18 @@ def has_default_profile(scenario: Scenario) -> bool:
     return bool(status["takeover_bound_s"] < TARGET_MS / 1000)
 
 
+def idle_percent(scenario: Scenario, node: str, seconds: float) -> float:
+    """Return the processor time of a node, in % of a core. If one of its processes ends, fail with the node's log."""
+    pids = idle.processes(scenario, node)[0]
+    roles = processes_by_role(pids)
+    try:
+        return idle.processor_percent(pids, seconds)
+    except OSError as gone:
+        log = (scenario.lab.folder / node / "node.log").read_text(errors="replace").splitlines()
+        lines = [line for line in log if " over network " not in line][-8:]
+        sys.exit("\n".join((*lines, f"a process of the idle {node} has ended ({gone}); it had {roles}")))
+
+
 def measure(nodes: int, runs: int | None, seconds: float) -> float:
     """Report the figures of one size. Return the processor time of the last node, in % of a core."""
     runs = runs if runs is not None else 10 if nodes == TARGET_NODES else 5
@@ -109,7 +122,7 @@ def measure(nodes: int, runs: int | None, seconds: float) -> float:
             scenario.until("the profile has changed", lambda: has_default_profile(scenario), 2 * LIMIT_S)
         until_whole(scenario)
         time.sleep(2 * CALMING_S)
-        percent = idle.processor_percent(idle.processes(scenario, f"node{nodes}")[0], seconds)
+        percent = idle_percent(scenario, f"node{nodes}", seconds)
         report(f"{nodes} real nodes: processor time of the last node", percent, "% of a core")
     return percent
 
