@@ -22,14 +22,14 @@ def start(pool: Pool | None, release: threading.Event) -> asyncio.Task[bool]:
 
 
 async def test_full_pool_delays_its_own_tasks_and_those_of_the_pools_within_it_but_no_others() -> None:
-    outer, release, before = Pool(3), threading.Event(), threading.active_count()
+    outer, release, before = Pool(3), threading.Event(), set(threading.enumerate())
     first, second = Pool(2, within=outer), Pool(2, within=outer)
     hanging = [start(first, release) for _ in range(5)]
     await turns()
-    assert threading.active_count() - before == 2
+    assert len(set(threading.enumerate()) - before) == 2  # threads of former tests may end meanwhile
     hanging += [start(second, release) for _ in range(5)]
     await turns()
-    assert threading.active_count() - before == 3
+    assert len(set(threading.enumerate()) - before) == 3
     assert await in_thread(divmod, 7, 2) == (3, 1)
     release.set()
     assert all(await asyncio.gather(*hanging))

@@ -330,12 +330,12 @@ async def test_local_copy_that_cannot_be_written_is_reported_until_it_is_written
 
 
 async def test_hanging_disk_blocks_no_caller_and_uses_only_one_thread() -> None:
-    ends = threading.Event()
+    ends, before = threading.Event(), set(threading.enumerate())
     disk = DiskWork("the disk", 0.05)
     for _ in range(3):
         with pytest.raises(DiskNotResponding):
             await disk.run(ends.wait)
-    assert [thread.name for thread in threading.enumerate()].count("the disk") == 1
+    assert [thread.name for thread in set(threading.enumerate()) - before].count("the disk") == 1
     ends.set()
     async with asyncio.timeout(60):
         while True:
