@@ -60,7 +60,7 @@ def processes(scenario: Scenario, name: str) -> tuple[list[int], list[int]]:
 
 
 def is_helper(pid: int) -> bool:
-    """Return True for the process helper of a resource host, and False for other processes, also if they have ended."""
+    """Return True if the process is the helper of a resource host. Return False if it has ended."""
     try:
         return b"quorate.adapters.process.helper" in Path(f"/proc/{pid}/cmdline").read_bytes()
     except OSError:

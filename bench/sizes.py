@@ -92,7 +92,7 @@ def has_default_profile(scenario: Scenario) -> bool:
 
 
 def idle_percent(scenario: Scenario, node: str, seconds: float) -> float:
-    """Return the processor time of a node, in % of a core. If one of its processes ends, fail with the node's log."""
+    """Return a node's processor time, in % of a core. If one of its processes ends, show the node's log and exit."""
     pids = idle.processes(scenario, node)[0]
     roles = processes_by_role(pids)
     try:
