@@ -15,6 +15,8 @@ from quorate.core.authority.timings import WIDE
 pytestmark = ON_VIRTUAL_MACHINES
 TIMEOUT_S = 15
 """Longer than a takeover by the lease, so that only the wait for the watchdog keeps a group from running twice."""
+CALM_S = 10
+"""Longer than etcd keeps a dead connection (5 s), plus the time for which a node avoids a silent member (3.6 s)."""
 STATE = "cat /sys/class/watchdog/watchdog0/state"
 
 
@@ -34,6 +36,19 @@ def _hang_until_taken_over(machines: Machines, beacons: Beacons, group: str) -> 
     beacons.until_on(group, 2)
     machines.until_booted_again(1, boot)
     machines.run(1, "systemctl enable --now quorate; sync")
+
+
+def _until_changes_are_accepted_steadily(machines: Machines) -> None:
+    """Wait until node 1 has refused no change for `CALM_S`. After a long pause it refuses some (weaknesses.md)."""
+    refused_at_s = machines.now_s()
+
+    def is_steady() -> bool:
+        nonlocal refused_at_s
+        if machines.try_quorate("cluster", "set", f"description={machines.now_s()}", on=1).returncode:
+            refused_at_s = machines.now_s()
+        return machines.now_s() - refused_at_s > CALM_S
+
+    machines.until("node 1 accepts every change again", is_steady)
 
 
 def test_hanging_node_is_reset_before_its_group_starts_elsewhere(machines: Machines, beacons: Beacons) -> None:
@@ -80,6 +95,7 @@ def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less
     assert len(late) * STEP_S <= WIDE.lease_s
     known = len(beacons.of("fenced"))
     machines.until("the group that needs fencing runs again", lambda: len(beacons.of("fenced")) > known)
+    _until_changes_are_accepted_steadily(machines)
 
 
 @pytest.mark.parametrize(
