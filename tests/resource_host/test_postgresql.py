@@ -31,7 +31,7 @@ from real_nodes.postgresql_replicas import (
     three_replicas,
     watch_until,
 )
-from servers.postgresql_programs import VERSION
+from servers.postgresql_programs import PROGRAMS, VERSION
 
 from quorate.cli.property_values import given_properties
 from quorate.model.problems import Refused
@@ -140,6 +140,46 @@ async def test_only_a_server_whose_main_process_hangs_is_not_alive(replicas: Rep
         await first.is_alive()
     await first.terminate()
     await asyncio.gather(*busy)
+
+
+@pytest.mark.root
+async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(replicas: Replicas) -> None:
+    """A node lost power before its server had written the socket into the file. The server never started again."""
+    first, data = replicas[1], replicas.folder / "n1"
+    await first.create()
+    await replicas.promote(1, 1)
+    await first.offline()
+
+    def leave(text: str) -> None:
+        (data / "postmaster.pid").write_text(text)
+        shutil.chown(data / "postmaster.pid", "postgres")
+
+    # In a new namespace, one of the first numbers belongs to another process of the start.
+    for text in (*(f"{number}\n{data}\n1\n{PORT}\n\n" for number in range(2, 20)), ""):
+        leave(text)
+        await first._server.start(standby=False)
+        await first._server.wait_until_ready()
+        await first._server.stop()
+    leave("")
+    await first._copies.end_standby()
+
+
+@pytest.mark.root
+async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Replicas) -> None:
+    first, data = replicas[1], replicas.folder / "n1"
+    await first.create()
+    await replicas.promote(1, 1)
+    await first.offline()
+    control = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", f"{PROGRAMS}/pg_ctl", f"-sD{data}")
+    await execute(*control, "-o", f"-k '' -h 127.0.0.2 -p {PORT}", "-l", f"{data}/foreign.log", "start")
+    try:
+        before = (data / "postmaster.pid").read_text()
+        await first._server.start(standby=False)
+        with pytest.raises(ResourceFailed, match=r"still in use|already exists"):
+            await first._server.wait_until_ready()
+        assert (data / "postmaster.pid").read_text() == before
+    finally:
+        await execute(*control, "stop")
 
 
 LISTENER = """

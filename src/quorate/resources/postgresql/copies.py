@@ -15,7 +15,7 @@ from quorate.resources.postgresql.folders import Folders
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.resources.postgresql.server import REMOVE_OLD_LOCK, STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_PROGRESS, IS_PRIMARY, TABLESPACES
@@ -39,7 +39,9 @@ for folder; do
     [ -d "$folder" ] || readlink "$data"/pg_tblspc/* | grep -qxF -- "$folder" || mkdir -p -m 700 "$folder" || exit
 done"""
 """Creates the folders of new tablespaces. If the folder of a known one is missing, a disk is probably not mounted."""
-RECOVER: Final = '"$3" --single -D "$1" -c config_file="$2" postgres </dev/null'
+RECOVER: Final = f"""data=$1 own=$2
+{REMOVE_OLD_LOCK}
+"$3" --single -D "$data" -c config_file="$own/{MAIN}" postgres </dev/null"""
 """Lets PostgreSQL read its log to the end, and write a checkpoint."""
 
 
@@ -216,8 +218,8 @@ class Copies:
             raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
 
     async def _recover(self) -> CallEnd:
-        folder, file = self._server.settings.data_folder, str(self._folders.run / MAIN)
-        return await self._run("reading the log", "/bin/sh", "-c", RECOVER, "sh", folder, file, self._server.program)
+        folders = (self._server.settings.data_folder, str(self._folders.run))
+        return await self._run("reading the log", "/bin/sh", "-c", RECOVER, "sh", *folders, self._server.program)
 
     async def _copy(self, primary: Replica, source: str, folders: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings

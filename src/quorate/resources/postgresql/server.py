@@ -1,8 +1,8 @@
 """Runs one PostgreSQL server, and the programs that belong to it, in one sandbox.
 
 PostgreSQL writes its process id into the data folder, and does not start if another process has this id. After a crash,
-that can be any process. So the file is removed if it names this resource, whose former server has certainly ended. A
-server that somebody else has started still prevents the start.
+that can be any process. So the file is removed first (`REMOVE_OLD_LOCK`). A server that somebody else has started still
+prevents the start.
 """
 
 from __future__ import annotations
@@ -44,11 +44,22 @@ STANDBY_MARK: Final = "quorate.standby"
 file `standby.signal`. So the mark alone says that the data have changes that no primary of the cluster has made."""
 USUAL_SOCKETS: Final = "/run/postgresql"
 """The folder in which psql and other programs look for the socket, on Debian and on RHEL."""
+REMOVE_OLD_LOCK: Final = """is_used() {
+    for place in /proc/[0-9]*/cwd; do [ "$place" -ef "$data" ] && return; done
+}
+lock=$data/postmaster.pid
+[ ! -e "$lock" ] || case $(sed -n 5p "$lock")/ in "$own"/*) rm "$lock";; /) is_used || rm "$lock"; esac"""
+"""Removes the lock file from the folder `$data`, unless the file can belong to a server that runs.
+
+Its fifth line has the folder of the socket. If that is in `$own`, the server was ours, and has certainly ended. The
+line is empty at the beginning of each start, and for a server without a socket. Then the file is old if no process
+works in the data folder.
+"""
 START: Final = f"""data=$1 own=$2 standby=$3 filter=$4 decided=$5 socket=.s.PGSQL.$6; shift 6
 usual={USUAL_SOCKETS}/$socket # a link needs no lock file, and never replaces the socket of another server
 if [ -L $usual ] || [ ! -e $usual ]; then ln -sfn "$own/{SOCKET_FOLDER}/$socket" $usual 2>/dev/null; fi
+{REMOVE_OLD_LOCK}
 cd "$data" || exit
-case $(sed -n 5p postmaster.pid 2>/dev/null)/ in "$own"/*) rm postmaster.pid; esac
 rm -f "$own"/{SOCKET_FOLDER}/.s.PGSQL.*.lock # it has a process id, too
 if [ "$standby" ]; then touch standby.signal {STANDBY_MARK}; fi
 # Settings of ALTER SYSTEM replace those of the configuration files, also a former primary.
