@@ -21,6 +21,7 @@ from quorate.api.routes import (
     ROUTES,
     SIGN_IN_PATH,
 )
+from quorate.control.execution import executor
 from quorate.control.execution.access import Role, local_caller
 from quorate.model import keys
 from quorate.model.shared_keys import KeyChange
@@ -94,7 +95,10 @@ async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refus
                 assert (answer.status_code, codes(answer)) == (413, {"body_too_large"}), route.path
 
 
-async def test_only_a_few_join_requests_read_the_database_at_a_time(rest: Rest) -> None:
+async def test_only_a_few_join_requests_read_the_database_at_a_time(
+    rest: Rest, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(executor, "ABSENCE_LIMIT_S", 0)  # each request then reads only once
     reads = []
 
     def late(call: Call) -> Fault | None:

@@ -405,6 +405,13 @@ async def test_command_waits_for_a_database_that_is_away_for_a_moment(world: Nod
     assert world.group_id("web")
 
 
+async def test_read_waits_for_a_database_that_is_away_for_a_moment(world: NodeInMemory) -> None:
+    """With the profile `wide`, one attempt has time for only one member. A silent member then refused every change."""
+    await running(world)
+    world.store.inject(Fault.UNAVAILABLE, Fault.UNAVAILABLE)
+    assert not (await run(world, online(world))).changed
+
+
 async def test_command_reports_an_unreachable_database_and_an_unknown_outcome(
     world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -483,8 +490,11 @@ async def test_program_without_a_user_is_refused_with_examples_of_the_missing_se
     assert found.keys() == {"property_required"}
 
 
-async def test_command_does_not_report_a_state_that_the_database_cannot_confirm(world: NodeInMemory) -> None:
+async def test_command_does_not_report_a_state_that_the_database_cannot_confirm(
+    world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Without a majority, `group start --wait` once reported a stopped group as online."""
+    monkeypatch.setattr(executor, "ABSENCE_LIMIT_S", 0)
     await running(world)
     assert not (await run(world, online(world))).changed
     world.store.inject(Fault.UNAVAILABLE)

@@ -47,6 +47,9 @@ ABSENCE_LIMIT_S: Final = 2.0
 A healthy cluster has such moments: an election, or the restart of one of two voters for new keys.
 """
 
+ABSENCE_PAUSE_S: Final = 0.05
+"""The pause between two attempts. Nothing reports when the database can be reached again."""
+
 
 class StartedChange(LocalValue, Generic[A]):
     """A change that was written to the database. Replicas older than `revision` do not show this change."""
@@ -200,11 +203,19 @@ def _was_already_written(committed: Committed, change: Change[A]) -> bool:
 async def read_store(
     context: Context, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
 ) -> Snapshot:
-    """Read keys and whole prefixes from the database. Raise TemporarilyRefused if this is not possible now."""
-    try:
-        return await context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
-    except (StoreUnavailable, StoreAlarm) as problem:
-        raise store_read_failure(problem) from problem
+    """Read keys and whole prefixes from the database. Raise TemporarilyRefused if this is not possible now.
+
+    `timeout_s` is the limit of one attempt. Most changes begin with a read, so it also waits for `ABSENCE_LIMIT_S`.
+    """
+    now = asyncio.get_running_loop().time
+    refuses_at_s = now() + ABSENCE_LIMIT_S
+    while True:
+        try:
+            return await context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
+        except (StoreUnavailable, StoreAlarm) as problem:
+            if isinstance(problem, StoreAlarm) or now() >= refuses_at_s:
+                raise store_read_failure(problem) from problem
+            await asyncio.sleep(ABSENCE_PAUSE_S)
 
 
 def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefused:
@@ -226,7 +237,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
                 except StoreUnavailable as problem:
                     if not unknown and now() >= refuses_at_s:
                         raise TemporarilyRefused(_unavailable()) from problem
-                    await asyncio.sleep(0.05)  # nothing reports when the database can be reached again
+                    await asyncio.sleep(ABSENCE_PAUSE_S)
     except TimeoutError as problem:
         raise ChangeOutcomeUnknown(_outcome_unknown()) from problem
     except StoreAlarm as problem:
