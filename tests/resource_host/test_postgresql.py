@@ -165,6 +165,19 @@ async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(r
 
 
 @pytest.mark.root
+async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> None:
+    await replicas.start(2)
+    await replicas.sealed_positions(2)
+    await ask(1, "SET synchronous_commit = local; CREATE TABLE unsent (id int)")
+    await replicas[1].terminate()
+    (replicas.folder / "n1/postmaster.pid").write_text("")
+    await replicas.promote(2, 2)
+    await ask(2, "CREATE TABLE written (id int)")
+    await replicas[1].rebuild(at(2))
+    assert "full copy" not in lines_of(replicas[1])
+
+
+@pytest.mark.root
 async def test_foreign_server_without_a_socket_keeps_its_lock_file(replicas: Replicas) -> None:
     first, data = replicas[1], replicas.folder / "n1"
     await first.create()

@@ -39,6 +39,10 @@ for folder; do
     [ -d "$folder" ] || readlink "$data"/pg_tblspc/* | grep -qxF -- "$folder" || mkdir -p -m 700 "$folder" || exit
 done"""
 """Creates the folders of new tablespaces. If the folder of a known one is missing, a disk is probably not mounted."""
+BEFORE_REWIND: Final = f"""data=$1 own=$2
+{REMOVE_OLD_LOCK}
+rm -f "$data/standby.signal" """
+"""After a crash, pg_rewind starts a server. Each of the two files would prevent that."""
 RECOVER: Final = f"""data=$1 own=$2
 {REMOVE_OLD_LOCK}
 "$3" --single -D "$data" -c config_file="$own/{MAIN}" postgres </dev/null"""
@@ -197,7 +201,7 @@ class Copies:
     async def _rewind(self, source: str) -> str:
         """Copy the differences. Return why that is not possible, or an empty text."""
         settings, file = self._server.settings, str(self._folders.run / MAIN)
-        await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/standby.signal")
+        await self._server.run("/bin/sh", "-c", BEFORE_REWIND, "sh", settings.data_folder, str(self._folders.run))
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # pg_rewind would look for the differences in an earlier generation
         words = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
