@@ -36,7 +36,7 @@ async def problem_of(*targets: str, timeout_ms: int = 20_000, user: str = getpas
         ("tcp://127.0.0.1:1", "connection refused"),
         ("http://127.0.0.1:1/", "connection refused"),
         ("command:/bin/true", ""),
-        ("command:/bin/ls /no/such/file", "it ended with status 2: /bin/ls: cannot access"),
+        ("command:/bin/sh -c 'echo no disk >&2; exit 2'", "it ended with status 2: no disk"),
         ("command:/bin/sh -c 'kill -9 $$'", "it ended with status -9"),
         ("command:/bin/no-such-program", "no such file or directory"),
         ("gateway", "it has a wrong form"),
