@@ -168,7 +168,7 @@ def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluste
     )
     @given(case=st.one_of([operation.as_strategy(generation_mode=mode) for mode in GenerationMode]))
     def compare(case: Case[Any]) -> None:
-        # The API takes a body of only white space for an empty one. That is no JSON, so such a request counts as wrong.
+        # The API treats a body of only white space as empty. Schemathesis would expect a refusal.
         assume(not (isinstance(case.body, bytes) and case.body.isspace()))
         cluster.restore()
         answer = cluster.send(requests.Request(**without_waiting(case).as_transport_kwargs("http://node1")).prepare())

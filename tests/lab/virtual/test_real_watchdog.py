@@ -16,7 +16,7 @@ pytestmark = ON_VIRTUAL_MACHINES
 TIMEOUT_S = 15
 """Longer than a takeover by the lease, so that only the wait for the watchdog keeps a group from running twice."""
 CALM_S = 10
-"""Longer than etcd keeps a dead connection (5 s), plus the time for which a node avoids a silent member (3.6 s)."""
+"""Longer than two waits together: etcd keeps a dead connection for 5 s, and a node avoids a silent member for 3.6 s."""
 STATE = "cat /sys/class/watchdog/watchdog0/state"
 
 
