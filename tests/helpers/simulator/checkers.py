@@ -7,6 +7,10 @@ declared down.
 from __future__ import annotations
 
 from quorate.model.base import MutableState
+from quorate.model.nodes import ClusterSpec
+
+SHIPPED = ClusterSpec(name="sim", id="sim")
+"""A cluster with the defaults that users get."""
 
 
 class Violation(AssertionError):
@@ -22,8 +26,10 @@ class Checker(MutableState):
     """The epoch of each node that acts as coordinator now."""
     expulsion_limit: int = 0
     """How many nodes may be declared down before a person has looked at the cluster; 0 means no limit."""
-    expelled: list[int] = []
-    """Nodes that were declared down since a person last looked at the cluster."""
+    expelled: list[tuple[int, float]] = []
+    """Nodes that were declared down since a person last looked at the cluster, each with the wall time."""
+    leftovers: dict[str, int] = {}
+    """For each group whose stop fails: the node that has its changes, until that node loses power."""
     rivals: frozenset[str] = frozenset()
     """Groups of which no two may run on the same node."""
     most_copies: int = 1
@@ -37,6 +43,8 @@ class Checker(MutableState):
         nodes[node] = nodes.get(node, 0) + 1
         if len(nodes) > 1:
             raise Violation(f"one owner: group {group} is active on nodes {sorted(nodes)} at {now:.3f} s")
+        if self.leftovers.get(group, node) != node:
+            raise Violation(f"one owner: group {group} starts at {now:.3f} s, and has not stopped on its last node")
         stored = group.partition("@")[0]
         running = sorted(own for own, on in self.active.items() if on and own.partition("@")[0] == stored)
         if len(running) > (1 if stored in running else self.most_copies) or group not in {stored, f"{stored}@{node}"}:
@@ -90,7 +98,7 @@ class Checker(MutableState):
 
         Nodes that left, asked to return, or were confirmed to be off by a person do not count for the limit.
         """
-        self.expelled.append(node)
+        self.expelled = [*(one for one in self.expelled if now - one[1] < SHIPPED.expulsion_period_s), (node, now)]
         if 0 < self.expulsion_limit < len(self.expelled):
             raise Violation(
                 f"expulsion limit {self.expulsion_limit}: nodes {self.expelled} are declared down at {now:.3f} s"

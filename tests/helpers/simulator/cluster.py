@@ -12,15 +12,17 @@ from functools import partial
 from twins.quorum_storage_memory import MemoryStorage
 from twins.store_engine import MemoryEngine
 
+from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.quarantine import quarantine
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.membership import MemberRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.records import Put, Write
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
-from simulator.checkers import Checker
+from simulator.checkers import SHIPPED, Checker
 from simulator.connections import Media
 from simulator.fault_effects import Troubles
 from simulator.member_disk import MemberDisk
@@ -40,6 +42,7 @@ class SimCluster:
         self.at, self.trace, self.disturb = timeline.at, timeline.trace, timeline.disturb
         self.chance, self.counts = timeline.chance, timeline.counts
         self.engine = MemoryEngine()
+        self._records = ClusterView()
         self.checker = Checker()
         self.chaos = options.chaos
         """The probabilities of random failures, which are all 0 after the last fault."""
@@ -114,6 +117,18 @@ class SimCluster:
         """The true time."""
         return self.timeline.now
 
+    def records(self) -> ClusterView:
+        """Return what the cluster database contains now, whether or not a node can read it."""
+        for batch in self.engine.changes_after(self._records.position.revision, ""):
+            self._records.apply(batch.position, batch.changes)
+        return self._records
+
+    def admissible(self) -> list[SimNode]:
+        """Return the nodes that are switched on, without those that a quarantine keeps out."""
+        view, wall_s = self.records(), self.timeline.wall_s
+        up = view.authority.up()
+        return [node for n, node in self.nodes.items() if node.powered and (n in up or not quarantine(view, n, wall_s))]
+
     def suspend_limit_s(self, group: str) -> int:
         """Return the property `suspend_limit_s` of a group."""
         limits = self.options.suspend_limits_s
@@ -135,11 +150,8 @@ class SimCluster:
                 member="1",
             )
             writes.append(Put(keys.SPEC_QUORUM, encode(quorum)))
-        if self.options.expulsion_limit:
-            limit = self.options.expulsion_limit
-            cluster = ClusterSpec(name="sim", id="sim", quarantine_threshold=0, expulsion_limit=limit)
-            writes.append(Put(keys.SPEC_CLUSTER, encode(cluster)))
-            self.checker.expulsion_limit = limit
+        limit = self.checker.expulsion_limit = self.options.expulsion_limit
+        writes.append(Put(keys.SPEC_CLUSTER, encode(replace(SHIPPED, expulsion_limit=limit))))
         for network in self.options.networks:
             writes.append(Put(keys.SPEC_NETWORK + network, encode(NetworkSpec(id=network, name=network, prefixes=()))))
         for n in self.nodes:
@@ -155,7 +167,6 @@ class SimCluster:
                 name=group,
                 preferred_owners=preferred,
                 auto_failback_type=g % 2,
-                failover_threshold=1000,
                 required_proof=self.options.required_proof,
                 suspend_limit_s=self.suspend_limit_s(group),
                 anti_affinity_class_names=("rivals",) if group in self.checker.rivals else (),
@@ -170,9 +181,7 @@ class SimCluster:
                     type="sim",
                     group=group,
                     depends_on=((f"{group}a",),) if r == "b" else (),
-                    restart_threshold=1000,
                     can_be_suspended=True,
-                    retry_period_on_failure_ms=5000,
                     stop_failure_action=self.options.stop_failure_action,
                 )
                 writes.append(Put(keys.SPEC_RESOURCE + resource.id, encode(resource)))
@@ -198,8 +207,8 @@ class SimCluster:
         self.checker.most_copies = max(copies for _, copies in self.options.copies)
         for at_s, copies in self.options.copies[1:]:
             self.at(at_s, partial(change, copies))
-        resource = ResourceSpec(id="g9a", name="g9a", type="sim", group="g9", restart_threshold=1000)
-        resource = replace(resource, can_have_copies=True, can_be_suspended=True, retry_period_on_failure_ms=5000)
+        resource = ResourceSpec(id="g9a", name="g9a", type="sim", group="g9")
+        resource = replace(resource, can_have_copies=True, can_be_suspended=True)
         return [
             spec(self.options.copies[0][1]),
             Put(keys.INTENT_GROUP + "g9", encode(GroupIntent(persistent_state=True))),
@@ -256,7 +265,7 @@ class SimCluster:
             return
         asks = bool(self.engine.read(keys=[keys.join(after.node)]).items)
         if after.state == "down" and after.proof not in {"released", "confirmed"} and not asks:
-            self.checker.put_out(after.node, self.now)
+            self.checker.put_out(after.node, self.timeline.wall_s)
         node = self.nodes[after.node]
         loop = node.sentinel.loop
         same = node.powered and loop is not None and loop.lease.order.incarnation == before.incarnation
@@ -302,7 +311,7 @@ class SimCluster:
             if len(online) != 1:
                 found[f"g{g}"] = online
         if self.options.copies:
-            live = {n: node.host for n, node in self.nodes.items() if node.powered}
+            live = {node.number: node.host for node in self.admissible()}
             runs = [
                 n
                 for n, host in live.items()
@@ -335,7 +344,7 @@ class SimCluster:
             for group, nodes in self.offline_groups().items()
             if not (alone and group in self.checker.rivals)
         ]
-        for node in live:
+        for node in self.admissible():
             known = self.engine.read(keys=[keys.member(node.number)]).items
             if not known or not _is_up(known[0].value):
                 loop = node.service.loop

@@ -19,6 +19,7 @@ from quorate.cli.terminal import say, say_json, say_progress
 from quorate.model.shown_text import counted
 from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
+from simulator.recovery.episodes import run_episodes
 from simulator.run import Result, replay_command, run
 
 MIN_BRANCH_USES = 100
@@ -77,9 +78,12 @@ KINDS: Final = {
 }
 
 
-def _run_seed(job: tuple[int, str, str]) -> Result:
+def _run_seed(job: tuple[int, str, str], *, trace: bool = False) -> Result:
     seed, broken_rule, kind = job
-    return run(KINDS[kind](seed, broken_rule=BrokenRule[broken_rule] if broken_rule else None))
+    rule = BrokenRule[broken_rule] if broken_rule else None
+    if kind == "recovery":
+        return run_episodes(seed, broken_rule=rule, trace=trace)
+    return run(KINDS[kind](seed, broken_rule=rule), trace=trace)
 
 
 @click.command()
@@ -103,6 +107,7 @@ def _run_seed(job: tuple[int, str, str]) -> Result:
 @click.option(
     "--silences", "kind", flag_value="silences", help="Only silences of all networks, and changes of timings."
 )
+@click.option("--recovery", "kind", flag_value="recovery", help="Hours of faults and daily work; groups must serve.")
 @click.option("--few-voters", "kind", flag_value="few-voters", help="Only three of four to seven nodes vote.")
 @click.option(
     "--broken-rule",
@@ -132,8 +137,7 @@ def simulate(
     """
     if seed is not None:
         refuse_options("with --seed", "seeds", "first", "workers", "as_json")
-        rule = BrokenRule[broken_rule] if broken_rule else None
-        result = run(KINDS[kind or "cluster"](seed, broken_rule=rule), trace=trace)
+        result = _run_seed((seed, broken_rule or "", kind or "cluster"), trace=trace)
         for line in result.log:
             say(line)
         say(f"seed {seed}: {result.problem or 'every check passed'}")

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import ClusterSpec, ProfileName
+from quorate.model.nodes import ProfileName
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
 from simulator.cluster import SimCluster
@@ -143,9 +143,7 @@ def _silence(cluster: SimCluster, fault: Fault) -> None:
 
 
 def _change_lease(cluster: SimCluster, profile: ProfileName, lease_ms: int) -> None:
-    items = cluster.engine.read(keys=[keys.SPEC_CLUSTER]).items
-    spec = decode(items[0].value, ClusterSpec) if items else ClusterSpec(name="sim", id="sim", quarantine_threshold=0)
-    changed = replace(spec, profile=profile, lease_ms=lease_ms, expulsion_limit=cluster.options.expulsion_limit)
+    changed = replace(cluster.records().cluster_spec, profile=profile, lease_ms=lease_ms)
     cluster.store.execute((), (Put(keys.SPEC_CLUSTER, encode(changed)),))
 
 
@@ -265,5 +263,5 @@ def _move(cluster: SimCluster, fault: Fault) -> None:
     if items:
         intent = decode(items[0].value, GroupIntent, key)
         move = Move(id=f"m{cluster.now:.3f}", to=fault.nodes[0])
-        changed = GroupIntent(persistent_state=intent.persistent_state, own_states=intent.own_states, move=move)
+        changed = replace(intent, move=move)
         cluster.store.execute((), (Put(key, encode(changed)),))

@@ -17,6 +17,7 @@ from quorate.model.nodes import ProfileName
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.workload import StopFailureAction
 from simulator.broken_rules.rules import BrokenRule, Parts
+from simulator.checkers import SHIPPED
 
 FaultKind = Literal[
     "power_off",
@@ -148,7 +149,7 @@ class Options(LocalValue):
     """True if the first two groups must never run on the same node. Only the first group has the setting for it."""
     stop_failure_action: StopFailureAction = "end"
     """What a resource host does if a resource does not stop."""
-    expulsion_limit: int = 0
+    expulsion_limit: int = SHIPPED.expulsion_limit
     """How many nodes may be declared down before failover is suspended; 0 means no limit."""
     watchdog_s: float = 0.0
     """The time-out in seconds of each node's watchdog; 0.0 if the nodes have no watchdogs."""

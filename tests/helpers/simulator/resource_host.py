@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import ResourceState
 from simulator.checkers import Checker
 from simulator.fault_effects import Troubles
@@ -52,6 +53,10 @@ class SimHost:
         """The state of each resource, by group and resource."""
         self.stuck: dict[tuple[str, str], float] = {}
         """The time until which a resource does not stop, even if its type tries to stop it. Stories set these times."""
+        self.broken_groups: set[str] = set()
+        """The groups that do not start on this machine, also after a reboot."""
+        self.leftovers: set[str] = set()
+        """The groups with changes of this machine that their stop does not undo. Only a reboot ends them."""
         self._by_force: dict[tuple[str, str], bool] = {}
         self.connected = False
         self.lose_next_command = False
@@ -95,7 +100,7 @@ class SimHost:
 
         The resources of a killed host end at most `within_s` seconds later, even if the host is stopped.
         """
-        self._kill(self._running_groups())
+        self._kill(self.running_groups())
         if self.kept is not None:
             self.states.clear()  # they were not active, and never are again
             self.kept, self._after_thaw = frozenset(), []
@@ -112,6 +117,9 @@ class SimHost:
     def power_off(self) -> None:
         """End the host and all its resources at once."""
         self._alive, self.kept, self._after_thaw = False, None, []
+        for group in self.leftovers:
+            del self._checker.leftovers[group]
+        self.leftovers.clear()
         self._generation += 1
         self.states.clear()
         self.break_connection(0.0)
@@ -145,7 +153,7 @@ class SimHost:
         for (group, _), state in self.states.items() if self.kept is None else ():
             if state in RUNNING:
                 self._checker.deactivated(group, self._machine.number)
-        self._kill(self._running_groups() - groups)
+        self._kill(self.running_groups() - groups)
         self.kept = groups
 
     def thaw(self) -> None:
@@ -164,7 +172,8 @@ class SimHost:
         for action in waiting:
             self._machine.when_running("host", action)
 
-    def _running_groups(self) -> set[str]:
+    def running_groups(self) -> set[str]:
+        """Return the groups that have a process on this node, running or frozen."""
         found = {group for (group, _), state in self.states.items() if state in RUNNING}
         return found if self.kept is None else found & self.kept
 
@@ -257,7 +266,10 @@ class SimHost:
 
         def up() -> None:
             if self.states.get(key) == "starting" and self._tokens.get(key) == token:
-                self._change_state(key, "online", "")
+                if stored_id(key[0]) in self.broken_groups:
+                    self._end(key, "it does not start")
+                else:
+                    self._change_state(key, "online", "")
 
         self._later(self._timeline.chance.uniform(0.2, 1.0) * self._options.start_s, up)
 
@@ -269,6 +281,9 @@ class SimHost:
             self._on_stop(key[0])
 
         def down() -> None:
+            if key[0] in self.leftovers and self.states.get(key) in RUNNING:
+                self._change_state(key, "unable_to_stop", "its stop fails")
+                return
             if self._timeline.now < self.stuck.get(key, 0.0) and self.states.get(key) in RUNNING:
                 if self._by_force.get(key, True):
                     self.stuck.pop(key)
@@ -287,6 +302,30 @@ class SimHost:
         self._later(self._timeline.chance.uniform(0.2, 1.0) * self._options.stop_s, down)
 
     # ---------------------------------------------------------------- failures and the end of the lease
+
+    def serves(self, group: str) -> bool:
+        """Return True if a client would reach the group, or one of its copies, on this node."""
+        states = [state for (own, _), state in self.states.items() if stored_id(own) == group]
+        return self.kept is None and states.count("online") == (1 if group == "g9" else 2)
+
+    def has_failed(self, group: str) -> bool:
+        """Return True if a resource of the group has failed here, and has not started since."""
+        return any(stored_id(own) == group and state == "failed" for (own, _), state in self.states.items())
+
+    def never_stop(self, group: str) -> None:
+        """Let each stop of the group fail until the next reboot, if the group runs here."""
+        if self.serves(group):
+            self._timeline.trace(self._machine.number, f"will not be able to stop {group}")
+            self.leftovers.add(group)
+            self._checker.leftovers[group] = self._machine.number
+
+    def set_broken(self, group: str, *, is_broken: bool) -> None:
+        """Let the group crash and not start on this machine any more, or repair it."""
+        self._timeline.trace(self._machine.number, f"{'cannot' if is_broken else 'can'} run {group}")
+        (self.broken_groups.add if is_broken else self.broken_groups.discard)(group)
+        for key, state in self.states.items() if is_broken and self.kept is None else ():
+            if stored_id(key[0]) == group and state == "online":
+                self._end(key, "it crashed")
 
     def fail_resource(self) -> None:
         """Let a random online resource fail."""
@@ -319,5 +358,8 @@ class SimHost:
 
     def _end(self, key: tuple[str, str], why: str) -> None:
         self._troubles.failed(key[0], self._machine.number)
+        if key[0] in self.leftovers and self._machine.clock() < self.ends_at:
+            self._change_state(key, "unable_to_stop", "its stop fails")
+            return
         self._checker.deactivated(key[0], self._machine.number)
         self._change_state(key, "failed", why)

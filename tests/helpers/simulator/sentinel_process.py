@@ -297,7 +297,7 @@ class SimSentinel:
         freezes = self._freezes
 
         def settled() -> None:
-            if self.loop is loop and self._freezes == freezes:
+            if self.loop is loop and self._freezes == freezes and not self._host.leftovers:
                 loop.settled(groups, machine.clock())
                 self.step()
 
@@ -345,8 +345,11 @@ class SimSentinel:
             self._timeline.counts[(15, "kill without thawing")] += 1
         machine.lease_until, machine.freezing_s = min(machine.lease_until, machine.clock()), 0.0
         within = self._timeline.chance.uniform(0.05, 0.9) * self._machine.ending_s
-        self._host.die(within)
+        self._host.die(within, restart=not self._host.leftovers)
         self._host.thaw()
+        if self._host.leftovers:
+            self._timeline.counts[(0, "ending never finishes")] += 1
+            return
         fate = self._timeline.chance.random()
         if fate < self._chaos().ending_fails:
             self._timeline.counts[(0, "ending failed")] += 1

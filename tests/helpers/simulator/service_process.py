@@ -5,6 +5,7 @@ The simulation calls each step of the loop. The simulated process works like `no
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 
 from twins.store_engine import MemoryEngine
@@ -22,6 +23,7 @@ from quorate.core.authority.step_context import (
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
+from quorate.model.base import replace
 from quorate.model.records import Committed, Snapshot
 from quorate.model.resources.workload import ResourceState
 from quorate.node.service.decisions.loop import QUIET_STEP_S, ServiceDecisions
@@ -115,7 +117,7 @@ class SimService:
         )
         membership.paces = self._options.paces(machine.number)
         ahead_s = (machine.number - 1) * self._options.wall_step_s
-        self.loop = parts.service(membership, wall_s=lambda: self._timeline.now + ahead_s, now=machine.clock())
+        self.loop = parts.service(membership, wall_s=lambda: self._timeline.wall_s + ahead_s, now=machine.clock())
         self.loop.update_shared_host(ready=False)
         self.watched_revision = 0
         self._watch_pending = False
@@ -215,6 +217,8 @@ class SimService:
         spec, timings = loop.view.cluster_spec, self._options.node_timings(machine.number)
         wanted = LeaseTimes(spec.lease_ms / 1000, PROFILES[spec.profile].ending_s)
         loop.membership.timings = timings.with_lease(wanted) if spec.lease_ms else timings
+        if self.has_read:
+            loop.clear_stopping()
         loop.step(machine.clock())
         for output in loop.take():
             match output:
@@ -267,6 +271,35 @@ class SimService:
                 machine.when_running("service", self._look)
 
         self._timeline.at(max(self._timeline.now + 1e-5, machine.true_time(local)), fire)
+
+    # ---------------------------------------------------------------- long waits
+
+    def next_timer_s(self) -> float:
+        """Return in how many seconds the next decision about a group is due."""
+        if (loop := self.loop) is None:
+            return math.inf
+        as_owner_s = min(loop._group_owner.due.values(), default=math.inf) - self._machine.clock()
+        return min(as_owner_s, (loop._coordinator.next_check_s or math.inf) - self._timeline.wall_s)
+
+    def skip(self, for_s: float) -> None:
+        """Make the timers of the groups older, as if this time had passed."""
+        if (loop := self.loop) is None:
+            return
+
+        def earlier(at: float | None) -> float | None:
+            return None if at is None else at - for_s
+
+        loop._group_owner.due = {group: at - for_s for group, at in loop._group_owner.due.items()}
+        for one in (one for run in loop.runs.values() for one in run.resources.values()):
+            one.retry_noted, one.restart_noted = earlier(one.retry_noted), earlier(one.restart_noted)
+            one.counts = replace(
+                one.counts,
+                restarts=tuple(at - for_s for at in one.counts.restarts),
+                restart_at=earlier(one.counts.restart_at),
+                retry_at=earlier(one.counts.retry_at),
+                started_at=one.counts.started_at - for_s,
+            )
+        self.step()
 
     # ---------------------------------------------------------------- database
 

@@ -14,6 +14,8 @@ class Timeline:
 
     def __init__(self, seed: int, disturbed_until: float) -> None:
         self.now = 0.0
+        self.skipped_s = 0.0
+        """The time that has passed on the wall clocks only (`simulator.recovery.site`)."""
         self.chance = random.Random(seed)
         self.counts: Counter[tuple[int, str]] = Counter()
         """How often each branch of a rule was used. Other events count for the rule 0."""
@@ -25,6 +27,11 @@ class Timeline:
         """An event sets this to end the run early."""
         self._queue: list[tuple[float, int, Callable[[], None]]] = []
         self._order = itertools.count()
+
+    @property
+    def wall_s(self) -> float:
+        """The time of a correct wall clock."""
+        return self.now + self.skipped_s
 
     def at(self, when: float, action: Callable[[], None]) -> None:
         """Call `action` at the true time `when`."""
