@@ -153,7 +153,9 @@ class ClusterView:
         """The nodes without a lease that keep their incarnation, and their frozen groups. No record says so, and no
         decision uses them. The owner of this view sets them from the heartbeats."""
         self.lapsed_nodes: frozenset[int] = frozenset()
-        """The suspended nodes, and this node if it has ended its resources and has no new lease."""
+        """The suspended nodes, and the other nodes that have no lease although their records say up."""
+        self.ending_nodes: frozenset[int] = frozenset()
+        """The nodes that have lost their lease, and do not finish ending their resources."""
         self.damaged: dict[str, str] = {}
         self.readers: dict[str, str] = {}
         """For each group whose clients read from replicas: the name of the group with the replicas, in lower case."""

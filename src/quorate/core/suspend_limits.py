@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import required_level
+from quorate.core.membership.outdated_records import ending_nodes, nodes_without_lease
 from quorate.core.placement.replicas import has_replica
 
 
@@ -30,8 +31,8 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
         owned = (group for group, known in view.assignments.items() if known.record.owner in others)
         groups.update(group for group in owned if group in view.groups and not obstacle(view, group))
     view.suspended_nodes = others if report.suspended is None else others | {node}
-    has_lapsed = report.lapsed_at and report.lease_until <= report.now
-    view.lapsed_nodes = view.suspended_nodes | ({node} if has_lapsed else set())
+    view.lapsed_nodes = view.suspended_nodes | nodes_without_lease(view, node, report)
+    view.ending_nodes = ending_nodes(view, node, report)
     view.suspended_groups = frozenset(groups)
 
 

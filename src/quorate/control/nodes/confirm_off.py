@@ -66,7 +66,8 @@ def _alive_problems(view: ClusterView, node: NodeSpec, record: MemberRecord, hea
     found: list[Problem] = []
     if record.state == "up" and record.suspicion is None:
         found.append(error("node_not_suspected", where="node", node=node.name))
-    if node.node in heard or any(_hears(view, n, node.node) for n in view.authority.up() if n != node.node):
+    # Nodes that were lost together have each last written that they hear the other one.
+    if node.node in heard or any(_hears(view, n, node.node) for n in view.authority.up().keys() & heard):
         found.append(error("node_is_heard", where="node", node=node.name))
     elif record.state == "up" and _is_up_but_silent(view, node.node):
         found.append(error("node_is_alive", where="node", node=node.name, port=node.heartbeat_port))

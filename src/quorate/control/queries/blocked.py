@@ -101,6 +101,12 @@ def fence_problems(view: ClusterView) -> list[Problem]:
     ]
 
 
+def ending_problems(view: ClusterView) -> list[Problem]:
+    """Return a problem for each node that cannot join again, because something of its resources does not stop."""
+    names = (node_name(view, node) for node in sorted(view.ending_nodes))
+    return [error("node_cannot_stop_resources", where=f"node.{name}", node=name) for name in names]
+
+
 def stop_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each resource that should have stopped but still runs."""
     return [
@@ -110,6 +116,7 @@ def stop_problems(view: ClusterView) -> list[Problem]:
             resource=view.resource_name(known.record),
             group=view.groups[known.record.group].record.name,
             detail=fact.detail,
+            node=node_name(view, view.assignments[known.record.group].record.owner),
         )
         for known in sorted(view.resources.values(), key=lambda known: known.record.name)
         if not view.copies.get(known.record.group)

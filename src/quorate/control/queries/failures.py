@@ -17,6 +17,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.copies import describe_copies
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_warnings, check_words
+from quorate.core.explain.person_needed import steps_to_end_wait
 from quorate.core.failover.first_data import CREATING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
@@ -152,7 +153,10 @@ def outage_problems(view: ClusterView, groups: Iterable[GroupView], wall_s: floa
     """Return a problem for each group that should be online and is not, with the cause."""
     found: list[Problem] = []
     for group in groups:
-        found += _outage(view, group, wall_s, explains=len(found) < EXPLAINED_MOST)
+        for problem in _outage(view, group, wall_s, explains=len(found) < EXPLAINED_MOST):
+            is_down = problem.code in {"group_failed", "group_not_online"}
+            steps = steps_to_end_wait(view, view.groups[group.id].record, wall_s) if is_down else []
+            found.append(replace(problem, remedy="; ".join([*steps, problem.remedy])))
     return found
 
 

@@ -35,7 +35,8 @@ from quorate.core.explain.health_check import check_words
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.limit import counted_failovers
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.membership.quarantine import failures_of, is_needed, quarantine
+from quorate.core.membership.admission_rules import is_needed
+from quorate.core.membership.quarantine import failures_of, quarantine
 from quorate.core.membership.versions import software_of
 from quorate.core.reasons import cause_sentence, in_words, node_name
 from quorate.model.base import replace
@@ -69,7 +70,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
         return "being_evicted"
     member = view.authority.members.get(node)
     if member is None or member.record.state != "up":
-        if quarantine(view, node, wall_s) is not None and not is_needed(view, node):
+        if quarantine(view, node, wall_s) is not None and not is_needed(view, node, wall_s):
             return "in_quarantine"
         return "joining" if node in view.authority.joins else "down"
     if node in view.suspended_nodes:
@@ -77,6 +78,8 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
     intent = view.node_intent(node)
     if intent.stopping:
         return "stopping"
+    if node in view.lapsed_nodes:
+        return "joining" if node in view.authority.joins else "down"
     if intent.drain and _owns_wanted(view, node):
         return "draining"
     return "paused" if intent.paused else "up"

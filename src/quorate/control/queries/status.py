@@ -17,6 +17,7 @@ from quorate.control.local_time import decision_time_at, moment_words, time_word
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
+    ending_problems,
     expulsion_limit_problems,
     fence_problems,
     leftover_problems,
@@ -56,8 +57,9 @@ from quorate.core.explain.replicas import (
 )
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.member_timings import can_spare, outdated_members
+from quorate.core.membership.admission_rules import is_needed
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
-from quorate.core.membership.quarantine import Quarantine, is_needed, quarantine
+from quorate.core.membership.quarantine import Quarantine, quarantine
 from quorate.core.membership.versions import (
     active_software,
     cluster_range,
@@ -72,7 +74,6 @@ from quorate.core.quorum.outlook import quorum_status, storage_objection, storag
 from quorate.core.reasons import node_name
 from quorate.core.timing_advice import lease_advice, slowest_timings, takeover_bound_s
 from quorate.model.backup.archive import BackupStatus
-from quorate.model.base import replace
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.shown_text import counted, listed
@@ -143,6 +144,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context)
     found += expulsion_limit_problems(context)
+    found += ending_problems(view)
     found += leftover_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility(view, node, view.authority.joins[node].record.software)
@@ -230,7 +232,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     """
     if blocked := joining_problem(view, node):
         return [blocked]
-    if is_admission_refused(view, node, wall_s):
+    if is_admission_refused(view, node, wall_s) or node in view.ending_nodes:
         return []
     name, steps = node_name(view, node), "; ".join(steps_to_bring_node_up(view, node, wall_s))
     if node in view.authority.joins:
@@ -238,8 +240,6 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     if runs_without_admission(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
     member = known.record if (known := view.authority.members.get(node)) is not None else None
-    if member is not None and member.proof == "ended" and view.node_intent(node).stopping:
-        member = replace(member, proof="released")  # the coordinator has recorded the end before the node could
     why = f": {departure_words(member, partial(time_words, view, wall_s))}" if member is not None else ""
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
@@ -346,6 +346,6 @@ def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall
         counted(kept_out.failures, "time"),
     )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))
-    if is_needed(view, node):
+    if is_needed(view, node, wall_s):
         return warning("quarantine_suspended", where=where, node=name, times=times, until=until, steps=steps)
     return warning("node_quarantined", where=where, node=name, times=times, until=until, steps=steps)

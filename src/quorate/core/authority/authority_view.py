@@ -13,7 +13,7 @@ from typing import Generic, TypeVar
 
 from quorate.model import keys
 from quorate.model.base import Damaged, LocalValue, decode
-from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord
+from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, Proof
 from quorate.model.records import Change, Guard, KeyValue, Position, Unchanged
 from quorate.model.topology import PathsFact
 
@@ -54,6 +54,8 @@ class AuthorityView:
         """
         self.expulsions_left: int | None = None
         """How many nodes the cluster may still declare down without an operator; None if there is no limit."""
+        self.stopping: frozenset[int] = frozenset()
+        """Nodes that have begun a clean stop. The service sets them."""
         self.damaged: dict[str, str] = {}
         self._revisions: dict[str, int] = {}
 
@@ -145,6 +147,10 @@ class AuthorityView:
         """Return the guard that makes a write void if the node is evicted before the write is executed."""
         revision = self.listed.get(node)
         return () if revision is None else (Unchanged(f"{keys.SPEC_NODE}{node}", revision),)
+
+    def recorded_proof(self, node: int, proof: Proof) -> Proof:
+        """Return the proof for the member record. The end of a node that stops is no failure, whoever sees it first."""
+        return "released" if proof == "ended" and node in self.stopping else proof
 
     def up(self) -> dict[int, Known[MemberRecord]]:
         """Return the member records of the nodes that are recorded as up."""

@@ -232,7 +232,7 @@ class Formation:
                 node=record.node,
                 state="down",
                 incarnation=record.incarnation,
-                proof=proof,
+                proof=view.recorded_proof(record.node, proof),
                 attestation=attestation_of(record) if proof in {"fenced", "confirmed"} else None,
                 boot_id=record.boot_id,
                 at_s=context.wall_s,

@@ -294,7 +294,7 @@ class Suspicions:
             node=peer.node,
             state="down",
             incarnation=peer.incarnation,
-            proof=proof,
+            proof=context.view.recorded_proof(peer.node, proof),
             attestation=attestation_of(known.record) if proof in {"fenced", "confirmed"} else None,
             boot_id=known.record.boot_id,
             at_s=context.wall_s,

@@ -197,7 +197,8 @@ class Membership:
         up = self.is_up(view)
         self._stopped_at_s = 0.0 if up else self._stopped_at_s
         leads = up and self.leads(view, report)
-        if up and not self.leaving and not self.gives_up:
+        # A node that cannot get a lease any more must not clear a suspicion: nobody would take its groups over.
+        if up and not (self.leaving or self.gives_up or report.is_ending):
             renew(context, leads=leads, proved_at=self._proved_at)
             self._lease_change.step(context, self.timings.lease_times, self._order)
             context.timings = self.timings_in_use

@@ -212,10 +212,16 @@ class Report:
     suspended: tuple[str, ...] | None = None
     """The ids of the groups that are frozen; None if the node is not suspended (rule 15)."""
 
+    @property
+    def is_ending(self) -> bool:
+        """True if the lease is over for good, and the sentinel cannot confirm yet that all resources have ended."""
+        return 0.0 < self.lease_until <= self.now and self.suspended is None and self.ended != self.incarnation
+
     def lasting(self) -> tuple[object, ...]:
         """Return everything except the times, and the log positions, which change with each write of the database."""
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
             *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),
+            self.is_ending,
             *map(_LASTING, self.heard),
         )

@@ -8,6 +8,7 @@ No proof depends on this module: it only delays suspicions.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from quorate.core.authority.messages import Heard, Peer
@@ -15,10 +16,13 @@ from quorate.core.authority.step_context import StepContext, attestation_of, pee
 
 LONGEST_PAUSE_S: Final = 10.0
 """The longest time for which a node waits for another one after a silence, in seconds."""
+ADMISSION_READ_S: Final = 5.0
+"""The time in which a node that works has read its own admission, in seconds."""
 SUSPENDED_SUSPICIONS: Final = 2
 """A node that is heard but stays suspended counts as silent after this number of suspicion times.
 
-A coordinator that works renews the lease of such a node with its first acknowledgement.
+A coordinator that works renews the lease of such a node with its first acknowledgement. The same time
+applies to a node that has lost its lease for good, and does not finish ending its resources.
 """
 
 
@@ -38,6 +42,8 @@ class Patience:
         self._until: dict[Peer, float] = {}
         """When the pause for each peer ends. The entry stays until the peer works again, so it gets only one pause."""
         self._suspended_since: dict[Peer, float] = {}
+        self._revoked_since: dict[Peer, float] = {}
+        self._seen_up: set[Peer] = set()
 
     def silent(self, context: StepContext) -> frozenset[Peer]:
         """Return the watched peers that count as silent now. Call this function in every step."""
@@ -58,7 +64,26 @@ class Patience:
         for until in self._until.values():
             if now < until:
                 context.due(until)
-        return frozenset(peer for peer in (*report.silent, *stuck) if peer.node not in self.awaited)
+        return frozenset(
+            peer for peer in (*report.silent, *stuck, *self._revoked(context)) if peer.node not in self.awaited
+        )
+
+    def _revoked(self, context: StepContext) -> Iterator[Peer]:
+        """Yield the peers that are recorded as up, although their heartbeats have long said that they are not.
+
+        A new node says the same until it has read its admission, so a peer that was never seen up gets more time.
+        """
+        recorded = {peer_of(known.record) for known in context.view.up().values()}
+        heard = [one for one in context.report.heard if one.peer in recorded and not one.silent]
+        self._seen_up = (self._seen_up & recorded) | {one.peer for one in heard if one.up}
+        self._revoked_since = {one.peer: self._revoked_since.get(one.peer, context.now) for one in heard if not one.up}
+        for peer, since in self._revoked_since.items():
+            wait_s = SUSPENDED_SUSPICIONS * context.suspicion_s(peer.node)
+            due = since + (wait_s if peer in self._seen_up else max(wait_s, ADMISSION_READ_S))
+            if context.now >= due:
+                yield peer
+            else:
+                context.due(due)
 
     def _follow_own_lapse(self, context: StepContext) -> None:
         """Begin the pause if this node has got its majority back because other nodes are heard again.
@@ -66,15 +91,20 @@ class Patience:
         If a witness or the quorum storage has replaced a silent node, nobody is heard again, and nobody waits.
         """
         report, now = context.report, context.now
-        if report.lapsed_at != self._lapsed_at:
-            self._lapsed_at, self._back_at, self._missed, self._paused = report.lapsed_at, None, {}, False
+        # The ports of a switch return late whatever the lease is. So a long lease counts like that of the profile.
+        surplus_s = max(0.0, context.timings.lease_s - context.timings.profile_lease_s)
+        lease_until, lapsed_at = report.lease_until - surplus_s, report.lapsed_at
+        if surplus_s:
+            lapsed_at = lease_until if 0.0 < lease_until <= report.now else self._lapsed_at
+        if lapsed_at != self._lapsed_at:
+            self._lapsed_at, self._back_at, self._missed, self._paused = lapsed_at, None, {}, False
         if not self._lapsed_at or self._paused:
             return
         newest = _newest(report.heard)
         if self._back_at is None:
             self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent}
             asked = context.view.joins.get(context.node)
-            if now >= report.lease_until and (asked is None or asked.record.incarnation != context.incarnation):
+            if now >= lease_until and (asked is None or asked.record.incarnation != context.incarnation):
                 return
             self._back_at = now
         # The database can answer a moment before the first heartbeat arrives.

@@ -97,6 +97,12 @@ class Timings:
         """The lease time L and the ending time G of these timings."""
         return LeaseTimes(self.lease_s, self.ending_s)
 
+    @property
+    def profile_lease_s(self) -> float:
+        """The lease time without the setting `lease_ms`. No setting changes the election time of a profile."""
+        same = (one.lease_s for one in PROFILES.values() if one.store_election_s == self.store_election_s)
+        return next(same, self.lease_s)
+
     def with_lease(self, times: LeaseTimes) -> Timings:
         """Return the same timings with another lease time and ending time."""
         return self if times == self.lease_times else replace(self, lease_s=times.lease_s, ending_s=times.ending_s)

@@ -6,6 +6,7 @@ from what the coordinator does.
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections.abc import Mapping
 
@@ -31,7 +32,7 @@ from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
 from quorate.core.failover.first_data import CREATING, creates_first_data, waits_for_first_data
-from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
+from quorate.core.failover.limit import failover_limit, next_failover_s, reason_to_leave, recent_failovers
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
@@ -278,11 +279,14 @@ def _obstacles(
             sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"
             sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
             remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
-            remedies.append(f"or start {owner} again")
+            is_ending = assignment.owner in view.ending_nodes
+            remedies.append(f"or reboot {owner}: systemctl reboot" if is_ending else f"or start {owner} again")
         return sentences, remedies
     if assignment.owner in view.lapsed_nodes:
         sentences.append(f"its node {owner} has no lease")
         sentences.append(_suspension_sentence(view, group))
+        if assignment.owner in view.ending_nodes:
+            remedies += steps_to_bring_node_up(view, assignment.owner, placement_state.wall_s)
         return sentences, [*remedies, "repair the networks, or start the other nodes"]
     if member.record.suspicion is not None and not member.record.suspicion.must_leave:
         sentences.append(f"its node {owner} is silent; another node takes over when the lease has expired")
@@ -433,7 +437,7 @@ def _explain_resource(
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
         steps = (f"fix the node or the settings of resource {resource.name}, then run: {start}{elsewhere}",)
     elif state.exhausted and on_probation(view, resource):
-        told.append(f"{it} is on probation: it has never worked with these settings, so it causes no failover")
+        told.append(f"{it} is on probation: it has never worked with these settings, so they may be wrong")
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
         steps = (
             f"fix the error on the node or in the settings of resource {resource.name}, then run: {start}{elsewhere}",
@@ -479,21 +483,20 @@ def _explain_failover_limit(
     sentences: list[str] = []
     limit = failover_limit(view, group)
     recent = recent_failovers(view, group, assignment, DecisionTime(placement_state.wall_s))
-    if len(recent) >= limit > 0 and set(recent) <= set(assignment.failed_starts):
-        sentences.append(f"it does not move again: it could not start in {counted(len(recent) + 1, 'attempt')}")
-        resource_steps[sentences[-1]] = ()
-        return sentences
-    if len(recent) >= limit:
-        sentences.append(
-            f"it does not move again: it has failed over {times(len(recent))} within {group.failover_period_h} h, "
-            f"and its limit is {limit}"
-            if limit
-            else "it does not move: its failover limit is 0"
-        )
-        return sentences
     owner = assignment.owner
     placement = place(placement_state, group, "failover", owner=owner, without=frozenset({owner}))
-    if placement.best is None:
+    left_s = next_failover_s(view, group, assignment, DecisionTime(placement_state.wall_s)) - placement_state.wall_s
+    if not limit:
+        sentences.append("it does not move: its failover limit is 0")
+    elif left_s > 0 and placement.best is not None:
+        when = f"it tries the next node in {time_span(left_s)}" if left_s < math.inf else "it does not move again"
+        if set(recent) <= set(assignment.failed_starts):
+            sentences.append(f"{when}: it could not start in {counted(len(recent) + 1, 'attempt')}")
+            resource_steps[sentences[-1]] = ()
+        else:
+            period = f" within {group.failover_period_h} h" if group.failover_period_h else ""
+            sentences.append(f"{when}: it has failed over {times(len(recent))}{period}, and its limit is {limit}")
+    elif placement.best is None:
         sentences.append("no other node can take the group")
         against = [reason for reason in placement.against if reason.node != owner]
         sentences += [in_words(view, reason) for reason in against]

@@ -14,7 +14,8 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of, departure_words
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_move_away
-from quorate.core.membership.quarantine import is_needed, quarantine
+from quorate.core.membership.admission_rules import is_needed
+from quorate.core.membership.quarantine import quarantine
 from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
@@ -164,8 +165,10 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
         and (node_quarantine := quarantine(view, node, decision_time.wall_s)) is not None
     ):
         sentences.append(f"it is in quarantine, because it failed {times(node_quarantine.failures)} within an hour")
-        if is_needed(view, node):
-            sentences.append("the quorum needs the node, so the cluster admits it in spite of the quarantine")
+        if is_needed(view, node, decision_time.wall_s):
+            sentences.append(
+                "the quorum or a group needs the node, so the cluster admits it in spite of the quarantine"
+            )
     if node not in view.authority.up() or node in view.suspended_nodes:
         sentences += ["it is being evicted"] if node_intent.eviction is not None else []
         sentences += ["it is also paused"] if node_intent.paused else []
@@ -185,7 +188,9 @@ def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> s
     """Return the words that follow the name of the node in the first sentence about it."""
     intent, member = view.node_intent(node), view.authority.members.get(node)
     if node in view.authority.joins.keys() - view.authority.up().keys():
-        is_kept_out = quarantine(view, node, decision_time.wall_s) is not None and not is_needed(view, node)
+        is_kept_out = quarantine(view, node, decision_time.wall_s) is not None and not is_needed(
+            view, node, decision_time.wall_s
+        )
         return (
             "has started, but is not admitted" if is_kept_out else "is joining: it has started, but is not admitted yet"
         )

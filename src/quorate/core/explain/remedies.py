@@ -12,8 +12,9 @@ from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
+from quorate.core.membership.admission_rules import is_needed
 from quorate.core.membership.etcd_versions import installed_etcd_problems
-from quorate.core.membership.quarantine import is_needed, quarantine
+from quorate.core.membership.quarantine import quarantine
 from quorate.core.membership.versions import incompatibility, version_to_install
 from quorate.core.network.blocked_heartbeats import are_paths_late, is_blocked_from_joining
 from quorate.core.placement.choose import place
@@ -35,7 +36,7 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
     join_request = view.authority.joins.get(node)
     if join_request is not None and incompatibility(view, node, join_request.record.software):
         return True
-    return quarantine(view, node, wall_s) is not None and not is_needed(view, node)
+    return quarantine(view, node, wall_s) is not None and not is_needed(view, node, wall_s)
 
 
 def runs_without_admission(view: ClusterView, node: int) -> bool:
@@ -60,6 +61,8 @@ def runs_without_admission(view: ClusterView, node: int) -> bool:
 def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple[str, ...]:
     """Return the steps that bring back a node that is not up, in the order in which people should take them."""
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
+    if node in view.ending_nodes:
+        return (f"a resource does not stop there; reboot {with_kind(name)}: systemctl reboot",)
     if not runs_without_admission(view, node):
         steps.append(f"start {with_kind(name)} on its machine: systemctl start quorate")
     if join_request is not None and incompatibility(view, node, join_request.record.software):

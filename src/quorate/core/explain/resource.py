@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 
 from quorate.core.cluster_view import ClusterView
@@ -9,8 +10,8 @@ from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
-from quorate.core.failover.limit import failover_limit, recent_failovers
-from quorate.core.group_run.probation import on_probation
+from quorate.core.failover.limit import next_failover_s
+from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.group_run.restart_policy import retry_pause_s
 from quorate.core.missing_types import different_versions
@@ -221,15 +222,10 @@ def _if_it_fails(
         sentences.append("it is not critical, so the group keeps running without it")
     elif is_copy(resource.id):
         sentences.append("after that, this copy has failed, and groups that need it move to another node")
-    elif resource.restart_action == 2 and on_probation(view, resource):
-        sentences.append("it is on probation: it has never worked with these settings, so it causes no failover")
+    elif resource.restart_action == 2 and resource.id not in proven_anywhere(view, resource.group):
+        sentences.append("it is on probation: it has never worked, so it moves no group that serves without it")
     elif resource.restart_action == 2:
-        stays = _is_at_failover_limit(view, resource.group, decision_time)
-        sentences.append(
-            "the group stays, because it has reached its failover limit"
-            if stays
-            else "after that, the group moves to another node, if one can take it"
-        )
+        sentences.append(_next_failover(view, resource.group, decision_time))
     elif resource.restart_action == 1:
         sentences.append("the group stays, because the restart_action of the resource allows no failover")
     if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
@@ -240,11 +236,14 @@ def _if_it_fails(
     return sentences
 
 
-def _is_at_failover_limit(view: ClusterView, group: str, decision_time: DecisionTime) -> bool:
+def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
     spec, now = view.groups.get(group), view.assignments.get(group)
-    if spec is None or now is None:
-        return False
-    return len(recent_failovers(view, spec.record, now.record, decision_time)) >= failover_limit(view, spec.record)
+    left_s = next_failover_s(view, spec.record, now.record, time) - time.wall_s if spec and now else 0.0
+    if left_s == math.inf:
+        return "the group stays, because it has reached its failover limit"
+    if left_s > 0:
+        return f"the group has reached its failover limit, so it moves in {time_span(left_s)} at the earliest"
+    return "after that, the group moves to another node, if one can take it"
 
 
 def _failures(view: ClusterView, resource: ResourceSpec, told: str) -> list[str]:

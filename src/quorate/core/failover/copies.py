@@ -20,7 +20,7 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.failover.failed_check import has_passed_since
-from quorate.core.failover.limit import failover_limit
+from quorate.core.failover.limit import failover_limit, failover_pause_s
 from quorate.core.failover.lost_owner import stays_offline
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.fencing.required_proof import missing_proof
@@ -138,7 +138,8 @@ class _Copies:
 
     def _remembers_failure(self, now: Assignment, *, is_needed: bool) -> bool:
         """Return True if a copy that has failed stays on hold, so that its node is not chosen again for a while."""
-        until_s = self._time.as_past(now.at_s) + 3600 * (self._group.failover_period_h or 1)
+        period_s = 3600 * (self._group.failover_period_h or 1)
+        until_s = self._time.as_past(now.at_s) + min(period_s, failover_pause_s(self._view, self._group))
         barred = self._state.barred.get(now.owner)
         is_kept = (
             now.cause == "resource_failed"

@@ -9,6 +9,8 @@ coordinator can do nothing for a group, the result says what the group waits for
 
 from __future__ import annotations
 
+import math
+
 from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
@@ -26,7 +28,7 @@ from quorate.core.failover.decision import (
 )
 from quorate.core.failover.failed_check import leave_failing_node, would_leave
 from quorate.core.failover.first_data import go_to_first_data
-from quorate.core.failover.limit import failover_limit, reason_to_leave, recent_failovers
+from quorate.core.failover.limit import PAUSES_KEPT, failover_limit, next_failover_s, reason_to_leave, recent_failovers
 from quorate.core.failover.lost_owner import after_loss
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.failover.moves import (
@@ -244,14 +246,13 @@ def _fail_over(
 ) -> DecisionResult:
     """Decide about a group whose resource has failed for good (behaviours 03 §8.4).
 
-    The group moves to another node, unless its failover limit is reached.
+    The group moves to another node: at once within its failover limit, and after a pause beyond it.
     """
     view = placement_state.view
     intent, limit = view.intent(group.id), failover_limit(view, group)
     recent = recent_failovers(view, group, now, decision_time)
-    if len(recent) >= limit:
-        period_s = group.failover_period_h * 3600
-        ends_s = decision_time.as_past(recent[-limit]) + period_s if limit and period_s else None
+    if (due_s := next_failover_s(view, group, now, decision_time)) > decision_time.wall_s:
+        ends_s = due_s if due_s < math.inf else None
         return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),), next_check_s=ends_s)
     # Nodes on which the group has already failed within the failover period are tried last, in the order of these
     # failures. Otherwise the group would go back and forth between the two best nodes.
@@ -269,11 +270,11 @@ def _fail_over(
         return DecisionResult(waits=(Reason(code="nowhere_to_go"), *against))
     stay = Reason(code="failed_there", node=now.owner, detail=now.incarnation)
     fact = view.fact(now)
-    searches = why.code == "cannot_come_online_here" and fact is not None and fact.is_first_start
+    searches = fact is not None and fact.is_first_start
     failed_starts = tuple(at for at in now.failed_starts if at in recent)
     made = replace(
         stop_assignment(now, best.node, "resource_failed", (why, best.reason), decision_time),
-        failovers=(*recent, decision_time.wall_s),
+        failovers=(*recent, decision_time.wall_s)[-limit - PAUSES_KEPT :],
         failed_starts=(*failed_starts, decision_time.wall_s) if searches else failed_starts,
         clear_failures=intent.clear_failures,
         no_failback_to=(*(r for r in now.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),

@@ -6,9 +6,17 @@ and waiting commands all ask this module, so that none of them acts on a failure
 
 from __future__ import annotations
 
+import math
+from typing import Final
+
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
+from quorate.core.group_run.restart_policy import retry_pause_s
+from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, Reason, wants_online
+
+PAUSES_KEPT: Final = 32
+"""So many failovers beyond the limit are remembered. More would not make the pause longer."""
 
 
 def reason_to_leave(fact: GroupFact | None, intent: GroupIntent) -> Reason | None:
@@ -31,3 +39,29 @@ def recent_failovers(view: ClusterView, group: GroupSpec, now: Assignment, time:
     """Return the wall times of the failovers that count against the limit."""
     period_s = group.failover_period_h * 3600
     return tuple(at for at in counted_failovers(view, now) if not period_s or time.wall_s - time.as_past(at) < period_s)
+
+
+def next_failover_s(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> float:
+    """Return the wall time from which the group may fail over again; infinity if its settings forbid that.
+
+    Beyond the limit, failovers have the pauses of late retries between them (decision 0271).
+    """
+    recent, limit = recent_failovers(view, group, now, time), failover_limit(view, group)
+    if len(recent) < limit:
+        return 0.0
+    if not limit:
+        return math.inf
+    period_ends_s = time.as_past(recent[-limit]) + (group.failover_period_h * 3600 or math.inf)
+    return min(period_ends_s, time.as_past(recent[-1]) + failover_pause_s(view, group, len(recent) - limit))
+
+
+def failover_pause_s(view: ClusterView, group: GroupSpec, before: int = PAUSES_KEPT) -> float:
+    """Return the pause after `before` failovers beyond the limit, in seconds. The default gives the longest pause.
+
+    The pause is infinite if a critical resource allows no late retries.
+    """
+    critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
+    pauses_s = (
+        math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_pause_s(one, before) for one in critical
+    )
+    return max(pauses_s, default=math.inf)

@@ -18,6 +18,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.forecast.losses import loss_of
 from quorate.core.forecast.simulate import usual_course
+from quorate.core.membership.quarantine import waiting_in_quarantine
 from quorate.core.placement.filters import Demands, companions, demands, rule_against
 from quorate.core.placement.preemption import groups_to_preempt, may_preempt
 from quorate.core.placement.state import PlacementState
@@ -97,6 +98,7 @@ class _TargetSearch:
     def __post_init__(self) -> None:
         load = self.placement_state.occupancy.load
         self.nodes = sorted(self.placement_state.able, key=lambda node: (load(node).groups, node))
+        self.nodes += waiting_in_quarantine(self.placement_state.view, self.placement_state.wall_s)
 
     def has_other_target(self, group: GroupSpec, owner: int) -> bool | None:
         """Return True if another node could take the group; None if no more checks are allowed."""

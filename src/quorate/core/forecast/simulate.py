@@ -22,12 +22,14 @@ from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
 from quorate.core.forecast.replicas import delays, predicted_answers
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
+from quorate.core.membership.admission_rules import refusal
+from quorate.core.membership.quarantine import waiting_in_quarantine
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.base import replace as altered
-from quorate.model.membership import Proof
+from quorate.model.membership import MemberRecord, Proof
 from quorate.model.records import Change, Position
 from quorate.model.resources.workload import Assignment, Reason, is_as_desired, should_be_online
 
@@ -171,7 +173,7 @@ class _Run:
             for group, result in batch.results.items():
                 self.waits[group] = result.waits
             if not batch.decisions:
-                if not self._stop_empty_nodes():
+                if not (self._admit_needed_nodes() or self._stop_empty_nodes()):
                     settled = True
                     break
                 due = set(view.groups)
@@ -216,6 +218,19 @@ class _Run:
                 )
                 records.append((keys.member(node), down))
         self._write(records)
+
+    def _admit_needed_nodes(self) -> bool:
+        """Admit the nodes that wait in quarantine and are needed now. Return True if there is one."""
+        view, wall_s = self.view, self.decision_time.wall_s
+        records: list[tuple[str, Value | None]] = []
+        for node in waiting_in_quarantine(view, wall_s):
+            if refusal(view, node, wall_s) is None:
+                admitted = MemberRecord(
+                    node=node, state="up", incarnation=view.authority.joins[node].record.incarnation
+                )
+                records += [(keys.member(node), admitted), (keys.join(node), None)]
+        self._write(records)
+        return bool(records)
 
     def _stop_empty_nodes(self) -> bool:
         """Stop the nodes that are being stopped, after their groups have left (behaviours 02 §7.4).

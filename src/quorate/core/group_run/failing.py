@@ -96,8 +96,6 @@ def gives_up(
 ) -> Reason | None:
     """Return why the group should leave the node, if a resource that matters has failed for good; otherwise None.
 
-    A resource on probation may never have worked anywhere, so the group does not leave because of it. Only if
-    it says that this node lacks something, and the group serves no clients yet, are the other nodes tried.
     `is_first_start` is True if the group has not worked since somebody brought it online.
     """
     for resource, spec in members.items():
@@ -124,10 +122,13 @@ def _may_try_other_nodes(
 ) -> bool:
     """Return True if a resource on probation may take its group to another node.
 
-    The search ends with the first late retry. A group stays if a copy of the resource may still run here, or if it has
-    replicas, because the only copy of their data may be here.
+    Its settings may be wrong, so the administrator has the time until the first late retry to correct them. A resource
+    that has never worked at all moves no group that serves without it. Nor does it move a group with replicas, because
+    the only copy of their data may be here (decision 0271).
     """
-    if run.state != "cannot_here" or run.counts.retries or run.flags.found:
+    if run.proven_digests and (run.failed_while_proven or run.counts.retries):
+        return True
+    if run.flags.found or not (run.state == "cannot_here" or run.counts.retries):
         return False
     if any(spec.is_replicated for spec in members.values()):
         return False

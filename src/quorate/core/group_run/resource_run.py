@@ -18,6 +18,9 @@ from quorate.model.resources.workload import (
     ResourceState,
 )
 
+_CHECK_SEPARATOR = "-"
+"""Only the proof of a health check has this character, and no digest of a specification."""
+
 
 class ResourceRun(MutableState):
     """Keeps the state of one resource on its owner."""
@@ -55,6 +58,8 @@ class ResourceRun(MutableState):
     starting_digest: str = ""
     """Digest of the specification with which this node last brought the resource online."""
     proven_digests: tuple[str, ...] = ()
+    failed_while_proven: bool = False
+    """True if the resource has failed while it ran, and has not been online since. Newer settings are not the cause."""
     digest: str = ""
     proven_checks: tuple[str, ...] = ()
     check_id: str = ""
@@ -97,7 +102,9 @@ class ResourceRun(MutableState):
             self.has_new_failure = True
             self.last_failure = detail
             self.failures += state == "failed"
+            self.failed_while_proven |= self.starting_digest in self.proven_digests
         if state == "online":
+            self.failed_while_proven = False
             self.counts = restart_policy.came_online(self.counts)
         self.changed = self.changed or state != self.state
         self.state, self.detail, self.requested_state, self.known = state, detail, "", True
@@ -121,6 +128,8 @@ class ResourceRun(MutableState):
             shown = self.digest  # it runs on with a change that every node has tried, perhaps for months
         if not shown and self.digest in proven_anywhere:
             shown = self.digest  # the present owner keeps the digest, because the node that reported it may be evicted
+        if not shown and not self.proven_digests:  # this report replaces the one that says that it has ever worked
+            shown = min((one for one in proven_anywhere if _CHECK_SEPARATOR not in one), default="")
         if shown and shown not in self.proven_digests:
             self.proven_digests = (shown, *self.proven_digests)[:DIGESTS_KEPT]
 
@@ -159,7 +168,7 @@ class ResourceRun(MutableState):
 
     @property
     def _check_proof(self) -> str:
-        return f"{self.check_id}-{self._group_digest}"
+        return f"{self.check_id}{_CHECK_SEPARATOR}{self._group_digest}"
 
     @property
     def on_probation(self) -> bool:

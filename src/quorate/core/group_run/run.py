@@ -273,7 +273,9 @@ class GroupRun:
         must_clear_counts = intent.clear_failures != self._cleared
         if assignment.number != self._number:
             searches = any(reason.code == "cannot_come_online_here" for reason in assignment.reasons)
-            self._is_first_start = searches or assignment.cause in {"created", "cannot_run"}
+            self._is_first_start = (
+                searches or bool(assignment.failed_starts) or assignment.cause in {"created", "cannot_run"}
+            )
             must_clear_counts = must_clear_counts or (
                 assignment.phase == "run" and assignment.cause not in {"", "created"}
             )

@@ -7,9 +7,17 @@ that the node is off or that nothing runs on it.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.quarantine import is_needed, is_uncounted, quarantine
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.decide import decide
+from quorate.core.failover.limit import reason_to_leave
+from quorate.core.failover.maintenance import in_maintenance
+from quorate.core.failover.on_hold import BY_SETTING
+from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.membership.quarantine import is_uncounted, quarantine
 from quorate.core.membership.versions import incompatibility
-from quorate.model.resources.workload import Reason
+from quorate.core.placement.state import PlacementState
+from quorate.core.quorum.votes import has_majority
+from quorate.model.resources.workload import GroupSpec, Reason, wants_online
 
 
 def refusal(view: ClusterView, node: int, wall_s: float) -> Reason | None:
@@ -25,7 +33,7 @@ def refusal(view: ClusterView, node: int, wall_s: float) -> Reason | None:
     if is_uncounted(view, node):
         return Reason(code="failure_not_counted", node=node)
     found = quarantine(view, node, wall_s)
-    if found is not None and not is_needed(view, node):
+    if found is not None and not is_needed(view, node, wall_s):
         return Reason(code="node_quarantined", node=node, detail=f"{found.failures}")
     return None
 
@@ -33,3 +41,28 @@ def refusal(view: ClusterView, node: int, wall_s: float) -> Reason | None:
 def barred(view: ClusterView, wall_s: float) -> frozenset[int]:
     """Return all nodes that ask to be admitted but may not be admitted now."""
     return frozenset(node for node in view.authority.joins if refusal(view, node, wall_s) is not None)
+
+
+def is_needed(view: ClusterView, node: int, wall_s: float) -> bool:
+    """Return True if a quarantine does not apply: the majority needs the node, or a group is down without it."""
+    voters = view.authority.voters
+    if node in voters and not has_majority(voters, view.voters_up() - {node}):
+        return True
+    wanted = (known.record for group, known in view.stored_groups.items() if wants_online(view.intent(group)))
+    return any(_is_down_without(view, group, node, wall_s) for group in wanted)
+
+
+def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: float) -> bool:
+    """Return True if the nodes that are up do not bring the group online, and this node might."""
+    members = view.resources_of.get(group.id, {}).values()
+    if not members or any(spec.possible_owners and node not in spec.possible_owners for spec in members):
+        return False
+    for own in view.running_as(group.id):
+        now = view.assignments[own].record
+        if (lacking := missing_proof(view, own)) is not None:
+            return lacking.node == node  # its admission is the proof
+        is_left = now.phase in {"hold", "choose"} or reason_to_leave(view.fact(now), view.intent(own)) is not None
+        if (view.owner_is_up(now) and not is_left) or in_maintenance(view, own, now.owner, wall_s) is not None:
+            return False
+    result = decide(PlacementState(view, wall_s), group, DecisionTime(wall_s))
+    return not result.decisions and BY_SETTING.isdisjoint(why.code for why in result.waits)

@@ -1,7 +1,8 @@
 """Keep nodes that fail again and again out of the cluster for some time (behaviours 02 §6, decision 0042).
 
-The coordinator counts each incarnation that ended without a clean stop, once. A node is not admitted before its last
-failure is counted. If the failures within an hour reach the cluster's threshold, the node is in quarantine. The
+The coordinator counts each incarnation that ended without a clean stop, once. An outage of the whole cluster is
+no failure of its nodes. A node is not admitted before its last failure is counted.
+If the failures within an hour reach the cluster's threshold, the node is in quarantine. The
 quarantine lasts for its configured duration after the newest failure.
 
 The times of failures come from the coordinator's wall clock, in seconds. The times of failures decide only how long a
@@ -12,8 +13,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.core.authority.messages import Peer, Report
+from quorate.core.authority.step_context import peer_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.quorum.votes import has_majority
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
 from quorate.model.membership import NodeFailures
@@ -36,6 +38,27 @@ class Quarantine(LocalValue):
 
     failures: int
     until_s: float
+
+
+class CommonOutage:
+    """Remembers which incarnations have lost their lease together with this node, and have not worked since."""
+
+    def __init__(self) -> None:
+        self.victims: frozenset[Peer] = frozenset()
+        self.heard: frozenset[int] = frozenset()
+        """The nodes whose heartbeats arrive now."""
+
+    def note(self, view: ClusterView, report: Report) -> None:
+        """Take the newest report of the sentinel."""
+        heard = [one for one in report.heard if not one.silent]
+        self.heard = frozenset(one.peer.node for one in heard)
+        if report.lease_until <= report.now and not any(one.acting for one in heard):
+            members = (known.record for known in view.authority.members.values())
+            self.victims = frozenset(
+                peer_of(one) for one in members if one.state == "up" or peer_of(one) in self.victims
+            )
+        elif self.victims:
+            self.victims -= {one.peer for one in heard if one.up and not one.suspended}
 
 
 def threshold(view: ClusterView) -> int:
@@ -80,7 +103,9 @@ def is_back(view: ClusterView, node: int) -> bool:
     return member is not None and member.record.proof == "lease_over" and node in view.authority.joins
 
 
-def failure_count_transaction(view: ClusterView, wall_s: float) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
+def failure_count_transaction(
+    view: ClusterView, wall_s: float, outage: CommonOutage
+) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that counts every new failure of a node; empty if there is no new failure."""
     coordinator = view.authority.coordinator
     guards: list[Guard] = []
@@ -92,9 +117,10 @@ def failure_count_transaction(view: ClusterView, wall_s: float) -> tuple[tuple[G
         key = f"{keys.NODE_FAILURES}{node}"
         recent = _recent_failures(view, node, wall_s)
         expulsions = failures_of(view, node).expulsions
-        if not is_back(view, node):
+        is_victim = peer_of(member.record) in outage.victims
+        if not is_back(view, node) and not (is_victim and node in outage.heard):
             expulsions = (*expulsions, wall_s)[-FAILURES_KEPT:]
-        failures = (*recent, wall_s)[-FAILURES_KEPT:]
+        failures = failures_of(view, node).failures if is_victim else (*recent, wall_s)[-FAILURES_KEPT:]
         made = NodeFailures(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
         guards.append(guard(key, known))
         guards += [Unchanged(keys.member(node), member.revision), *view.authority.listing(node)]
@@ -117,10 +143,8 @@ def quarantine(view: ClusterView, node: int, wall_s: float) -> Quarantine | None
     return Quarantine(count, newest + duration_s) if lasts and count >= limit else None
 
 
-def is_needed(view: ClusterView, node: int) -> bool:
-    """Return True if the voters that are up have no majority without this node.
-
-    A node that is needed for the majority is admitted in spite of its failures.
-    """
-    voters = view.authority.voters
-    return node in voters and not has_majority(voters, view.voters_up() - {node})
+def waiting_in_quarantine(view: ClusterView, wall_s: float) -> list[int]:
+    """Return the nodes in quarantine that ask to be admitted and are heard. A request outlives a node that dies."""
+    up = view.authority.up()
+    asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine(view, node, wall_s))
+    return [node for node in asking if any(node in (view.authority.hears(other) or ()) for other in up)]

@@ -148,7 +148,7 @@ REASONS: Final[Messages] = {
     "failover_limit": Message(
         "the group has reached its limit of failovers ({detail:NUMBER})",
         cause="The group moved too often because of failures (`failover_threshold`, `failover_period_h`). The "
-        "group stays on its owner, which tries again and again, until the period is over or somebody brings it online.",
+        "group now tries the other nodes with pauses, from 30 s up to `retry_period_on_failure_ms`.",
     ),
     "failure_not_counted": Message(
         "the cluster is still recording the last failure of {node}",
@@ -265,7 +265,7 @@ REASONS: Final[Messages] = {
     "node_quarantined": Message(
         "{node} is in quarantine (failures within an hour: {detail:NUMBER})",
         cause="The node failed too often (`quarantine_threshold`). It is not admitted until `quarantine_duration_s` "
-        "has passed, unless the quorum needs it.",
+        "has passed, unless the quorum or a group needs it.",
     ),
     "node_stopping": Message(
         "{node} is stopping",

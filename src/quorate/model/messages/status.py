@@ -302,9 +302,9 @@ PROBLEMS: Final[Messages] = {
         remedy="find out why the node fails; {steps:end the quarantine: quorate node clear-quarantine NODE}",
     ),
     "quarantine_suspended": Message(
-        "{node!n} failed {times} within an hour. Its quarantine until {until} does not apply, because the quorum needs "
-        "the node",
-        cause="Without this node, the voters that are up would have no majority.",
+        "{node!n} failed {times} within an hour. Its quarantine until {until} does not apply, because the cluster "
+        "needs the node",
+        cause="Without this node, the voters that are up would have no majority, or a group would stay down.",
         remedy="find out why the node fails; {steps:end the quarantine: quorate node clear-quarantine NODE}",
     ),
     "record_damaged": Message(
@@ -323,7 +323,14 @@ PROBLEMS: Final[Messages] = {
     "resource_does_not_stop": Message(
         "resource {resource} does not stop, so its group stays on its node: {detail}",
         cause="If the group started on another node now, the resource could run twice.",
-        remedy="see what helps to stop the resource: quorate explain group {group!q}",
+        remedy="see what helps to stop the resource: quorate explain group {group!q}. Or reboot {node!n}: "
+        "systemctl reboot",
+    ),
+    "node_cannot_stop_resources": Message(
+        "{node!n} has lost its lease, and one of its resources does not stop, so it cannot join again",
+        cause="The `stop` of an OCF agent or unit fails, or the kernel cannot kill a process. The node keeps trying. "
+        "Groups that require more than the proof `lease` wait for it.",
+        remedy="see the cause there: journalctl -u quorate. If you cannot fix it, reboot {node!n}: systemctl reboot",
     ),
     "resource_failed_not_critical": Message(
         "resource {resource} failed and has no restarts left: {detail}. It is not critical, so its group keeps "
@@ -335,7 +342,7 @@ PROBLEMS: Final[Messages] = {
     "resource_on_probation": Message(
         "resource {resource} is on probation: it has never worked with its settings, so they may be wrong ({detail})",
         cause="The resource has never been online with its present configuration. So the configuration is probably "
-        "wrong, and its failure moves no resource that works.",
+        "wrong. Its group tries other nodes only after a late retry, and never for a new resource in a working group.",
         remedy="check its settings: quorate resource show {resource!q}. Then start "
         "it again: quorate resource start {resource!q}. Or move the group to another node",
     ),

@@ -111,9 +111,9 @@ class SentinelMessages(LocalValue):
         context = self.context
         context.report = report
         view = context.view
-        before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes
+        before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes
         self.decisions.report(report)
-        if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes):
+        if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes):
             with context.supervisor.contained("events"):
                 self.states_changed()
         self.peers.heard_changed()

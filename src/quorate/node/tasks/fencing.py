@@ -45,6 +45,11 @@ from quorate.runtime.threads import in_thread
 
 RETRY_S: Final = 30.0
 """Seconds between attempts to fence a node that is already down, if groups wait for the proof that it is off."""
+ENDING_GRACE_S: Final = 25.0
+"""Seconds in which a node that is heard may finish ending its resources before it is fenced.
+
+Most OCF agents ask for 20 s for their `stop`. Groups that need only the proof `lease` do not wait for this.
+"""
 MAX_WRITE_ATTEMPTS: Final = 5
 """How many times the service tries to write the result of a fence device into the database."""
 
@@ -93,7 +98,13 @@ class FencingTask:
             and target.node not in self._context.membership.awaited
             and now - since >= wait_before_fencing_s(self._view, target, self._context.timings)
             and not self._runs_again(target)
+            and (now - since >= ENDING_GRACE_S or not self._ends_by_itself(target))
         )
+
+    def _ends_by_itself(self, target: Target) -> bool:
+        """Return True if the heartbeats of the node say that it is ending its resources."""
+        peer = (target.node, target.incarnation)
+        return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
 
     def _runs_again(self, target: Target) -> bool:
         """Return True if heartbeats come from a later incarnation of the node, as after a power cut of all nodes."""

@@ -32,7 +32,7 @@ NOTICE_S: Final = 1.0
 """The time in which a node learns from heartbeats that another node runs nothing."""
 MAX_COMMANDS: Final = 12
 COMMAND: Final = re.compile(
-    r"quorate (node confirm-off|cluster resume-failover|group start|group move)(?: (\w+))?"
+    r"quorate (node confirm-off|cluster resume-failover|group start|group move)(?: (\w+))?(?: --to (\w+))?"
     r"|(node\d): (systemctl reboot)"
 )
 
@@ -187,7 +187,7 @@ class RecoveryChecker:
         site, view = self._site, reader.view
         if (found := COMMAND.search(alert.next_step)) is None:
             return False
-        verb, name = found[1] or found[4], found[2] or found[3]
+        verb, name = found[1] or found[5], found[2] or found[4]
         if verb.startswith("group") and not self._able(view, name):
             return False  # the administrator must repair the service first
         site.trace(0, f"the administrator reads {alert.kind}, and runs: {found[0]}")
@@ -205,7 +205,7 @@ class RecoveryChecker:
             case "group start":
                 refusal = site.command(view, lambda view, made: group_online(view, name, made))
             case _:
-                refusal = site.command(view, lambda view, made: move_group(view, name, MoveRequest(), made))
+                refusal = site.command(view, lambda view, made: move_group(view, name, MoveRequest(to=found[3]), made))
         if refusal:
             raise Violation(f"no service: the status says `{found[0]}`, which is refused: {refusal}")
         return True

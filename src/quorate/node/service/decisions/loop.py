@@ -24,7 +24,7 @@ from quorate.core.group_run.start_order import StartOrder
 from quorate.core.incidents.lapses import OwnLapses
 from quorate.core.membership.admission_rules import barred
 from quorate.core.membership.expulsion_limit import left
-from quorate.core.membership.quarantine import failure_count_transaction
+from quorate.core.membership.quarantine import CommonOutage, failure_count_transaction
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import paths_turn_s
 from quorate.core.network.paths import PathState
@@ -76,6 +76,7 @@ class ServiceDecisions:
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
         self._wall_s, self._future_times = wall_s, FutureTimes()
         self._coordinator = Coordinator(node, self.view, wall_s)
+        self._common_outage = CommonOutage()
         self._resets = WatchdogClocks()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
@@ -294,6 +295,9 @@ class ServiceDecisions:
         self._write_own_facts(report, busy, now)
         self.view.authority.barred = barred(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
+        self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
+        self._common_outage.note(self.view, report)
+        note_suspended(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
         step = self.membership.step(now, self.view.authority, report, busy)
         if self._full_read is not None:
@@ -392,7 +396,7 @@ class ServiceDecisions:
 
     def _count_failures(self, busy: frozenset[purposes.Purpose]) -> None:
         if purposes.CountFailures() not in busy:
-            guards, writes = failure_count_transaction(self.view, self._wall_s())
+            guards, writes = failure_count_transaction(self.view, self._wall_s(), self._common_outage)
             if writes:
                 self._ask(CommitRequest(purposes.CountFailures(), guards, writes))
 

@@ -1,0 +1,59 @@
+"""Name the command for a group that stays down until a person acts (design §1, promise 6).
+
+A missing proof, a failed stop and the expulsion limit have errors of their own, with their commands.
+"""
+
+from __future__ import annotations
+
+import math
+import shlex
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.remedies import end_of_maintenance
+from quorate.core.explain.replica_remedies import steps_to_first_data, steps_without_replicas
+from quorate.core.failover.first_data import waits_for_first_data
+from quorate.core.failover.limit import failover_pause_s
+from quorate.core.failover.on_hold import BY_SETTING
+from quorate.core.placement.choose import place
+from quorate.core.reasons import node_name
+from quorate.model.resources.workload import Assignment, GroupSpec
+
+
+def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
+    """Return what a person must do so that a group that is down runs again; nothing if the cluster goes on trying."""
+    if (known := view.assignments.get(group.id)) is None:
+        return []
+    now, name = known.record, shlex.quote(group.name)
+    if step := end_of_maintenance(view, group, now.owner, wall_s):
+        return [step]
+    if now.phase == "choose":
+        return steps_without_replicas(view, group, now)
+    if now.phase == "hold" and any(reason.code in BY_SETTING for reason in now.reasons):
+        return [f"start it: quorate group start {name}"]
+    if now.phase != "run" or not view.owner_is_up(now):
+        return []
+    if (why := waits_for_first_data(view, now)) is not None:
+        return steps_to_first_data(view, group, why)
+    if view.node_intent(now.owner).paused:
+        return [f"resume its node: quorate node resume {shlex.quote(node_name(view, now.owner))}"]
+    if not _stays_after_failure(view, group, now):
+        return []
+    others = place(view, group, "move", without=frozenset({now.owner})).candidates
+    if group.locked_from_moving or not others:
+        return [f"fix the error, then start it: quorate group start {name}"]
+    # In turn, so that the same advice does not send the group back and forth between two nodes.
+    following = min((one.node for one in others), key=lambda node: (node < now.owner, node))
+    return [f"try another node: quorate group move {name} --to {shlex.quote(node_name(view, following))}"]
+
+
+def _stays_after_failure(view: ClusterView, group: GroupSpec, now: Assignment) -> bool:
+    """Return True if the owner has no restarts left for a critical resource, and no failover will follow."""
+    fact, members = view.fact(now), view.resources_of.get(group.id, {})
+    if fact is None:
+        return False
+    is_forbidden = group.failover_threshold == 0 or failover_pause_s(view, group) == math.inf
+    return any(
+        is_forbidden or members[own].restart_action != 2 or (one.retries and fact.gives_up is None)
+        for own, one in fact.resources.items()
+        if one.exhausted and one.state != "starting" and own in members and members[own].critical
+    )
