@@ -212,6 +212,8 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
         service.until(lambda _: has_waited(service))
         ip(own)
         service.state(ReportedState.ONLINE)
+        route = f"10.1.0.0/16 via {client.own} src {ADDRESS}"
+        ip(f"route add {route}")
         service.seen.clear()
         for fault, repairs in faults.items():
             service.pass_time(0.3)  # a change of the order of the addresses is followed by a second log line
@@ -225,6 +227,8 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
             if not any(map(is_repaired, service.seen[earlier:])):  # the host itself repairs the first fault
                 service.until(is_repaired)
             assert who_has(client, 10_000) is not None, fault
+            if "link delete" not in fault:  # a route names its interface by the index
+                ip(f"route change {route}")  # fails if the route is missing
             assert [one.address for one in routes.addresses() if "192." in one.address] == [owner.own, ADDRESS]
             index = next(link.index for link in routes.links() if link.name == "link0")
             assert set(sentinel.held) == {AddressHolding(index, ADDRESS, 24)}

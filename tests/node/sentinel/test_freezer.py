@@ -7,22 +7,28 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import os
+import socket
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from real_nodes.cable import Namespace, cable, six
 from real_nodes.under_watch import until
 
+from quorate.adapters.kernel.static_routes import MAX_ROUTES
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
 from quorate.node.sentinel.freezer import CannotSuspend, Freezer
 from quorate.node.sentinel.holdings import Holdings
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import OtherHolding, ProcessHolding
+from quorate.wire.holdings import AddressHolding, OtherHolding, ProcessHolding
 from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
+__all__ = ["cable"]
 BOTH = frozenset({"a", "b"})
 NEVER_S = 3600.0
 
@@ -137,3 +143,77 @@ def test_nothing_counts_as_frozen_if_the_control_group_cannot_be_found(node: Nod
     node.group.rename(node.group.with_name("hidden"))
     with pytest.raises(CannotSuspend, match="another mount hides it"):
         node.suspend()
+
+
+def ip(end: Namespace, *commands: str) -> str:
+    words = ("ip", "-n", end.name, "-batch", "-")
+    return subprocess.run(words, input="\n".join(commands), check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def hold_address(node: Node, end: Namespace, address: str, length: int, link: str = "link0") -> None:
+    ip(end, f"address add {address}/{length} dev {link} {'nodad' if ':' in address else ''}")
+    index = end.inside(lambda: socket.if_nametoindex(link))
+    node.holdings.add(AddressHolding(index, address, length), "shared", "a-program")
+
+
+@pytest.mark.root
+def test_routes_return_with_their_address(node: Node, cable: tuple[Namespace, Namespace]) -> None:
+    owner, client = six(cable)
+    ip(owner, "link add unplugged type veth", "link set unplugged up", f"nexthop add id 5 via {client.own} dev link0")
+    hold_address(node, owner, "192.0.2.100", 24)
+    hold_address(node, owner, "fd00:77::100", 64)
+    hold_address(node, owner, "198.51.100.1", 24, "unplugged")
+    routes = (
+        f"10.1.0.0/16 via {client.own} src 192.0.2.100 mtu 1300 metric 7",
+        "10.2.0.0/16 nhid 5 src 192.0.2.100",
+        "10.9.0.1 dev unplugged",
+        "10.3.0.0/16 via 10.9.0.1",
+        "10.4.0.0/16 table 1000 nexthop via 198.51.100.2 nexthop via 198.51.100.3",
+        "fd00:78::/64 via fd00:77::2 src fd00:77::100",
+    )
+    before = ip(owner, *(f"route add {route}" for route in routes), "route show table all protocol boot")
+    ip(owner, "route add 10.5.0.0/16 dev link0")
+    owner.inside(node.suspend)
+    assert owner.inside(node.settle) == BOTH
+    ip(owner, "route delete 10.5.0.0/16")  # by a person, so it must not return
+    owner.inside(lambda: node.freezer.resume(boot_time_s() + NEVER_S))
+    assert ip(owner, "route show table all protocol boot") == before
+
+
+@pytest.mark.root
+def test_group_with_an_address_is_killed_if_the_routes_are_too_many_to_save(
+    node: Node, cable: tuple[Namespace, Namespace]
+) -> None:
+    owner, _ = cable
+    hold_address(node, owner, "192.0.2.100", 24)
+    ip(owner, *(f"route add 10.1.{number // 256}.{number % 256} dev link0" for number in range(MAX_ROUTES)))
+    owner.inside(node.suspend)
+    assert owner.inside(node.settle) == node.alive() == {"b"}
+
+
+def read_calls() -> int:
+    return int(Path("/proc/thread-self/io").read_text().partition("syscr:")[2].split()[0])
+
+
+def test_processes_of_others_cause_no_work_while_the_sentinel_freezes(node: Node) -> None:
+    others = 60
+    with contextlib.ExitStack() as stack:
+        for _ in range(others):
+            stack.callback(stack.enter_context(subprocess.Popen(("sleep", "600"))).kill)
+        before = read_calls()
+        node.suspend()
+        assert read_calls() - before < others
+
+
+@pytest.mark.parametrize("has_many_threads", [False, True])
+def test_child_outside_of_the_control_group_ends_the_suspension(node: Node, *, has_many_threads: bool) -> None:
+    (node.group / "cgroup.procs").write_text(str(os.getpid()))  # the parent of both programs
+    done = threading.Event()
+    with contextlib.ExitStack() as stack:
+        for _ in range(Path("/proc").stat().st_nlink + 50 if has_many_threads else 0):
+            thread = threading.Thread(target=done.wait)
+            thread.start()
+            stack.callback(thread.join)
+        stack.callback(done.set)
+        with pytest.raises(CannotSuspend, match="has left the control group"):
+            node.suspend()

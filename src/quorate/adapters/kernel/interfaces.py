@@ -15,7 +15,7 @@ import errno
 import os
 import socket
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -124,13 +124,13 @@ class RouteSocket:
         preferred_s = 0 if ":" in address.address else valid_s
         lifetime = netlink.attribute(6, _LIFETIME.pack(preferred_s, valid_s, 0, 0))
         body = _address_body(address) + netlink.attribute(2, value) + netlink.attribute(1, value) + lifetime
-        self._change(_NEW_ADDRESS, netlink.CREATE | netlink.REPLACE, body)
+        self.change(_NEW_ADDRESS, netlink.CREATE | netlink.REPLACE, body)
 
     def delete_address(self, address: InterfaceAddress) -> bool:
         """Remove an address from its interface. Return True if the interface had the address."""
         try:
             body = _address_body(address) + netlink.attribute(2, netlink.address_bytes(address.address))
-            self._change(_DELETE_ADDRESS, 0, body)
+            self.change(_DELETE_ADDRESS, 0, body)
         except OSError as problem:
             if problem.errno in (errno.EADDRNOTAVAIL, errno.ENODEV):
                 return False
@@ -140,7 +140,7 @@ class RouteSocket:
     def addresses(self) -> list[InterfaceAddress]:
         """Return all addresses of this node, IPv4 and IPv6."""
         found = []
-        for message in self._ask(_GET_ADDRESS, netlink.DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
+        for message in self.ask(_GET_ADDRESS, netlink.DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
             _, prefix_length, flags, _, index = _ADDRESS.unpack_from(message.body)
             address = _address_in(message)
             if address:
@@ -149,24 +149,25 @@ class RouteSocket:
 
     def links(self) -> list[Link]:
         """Return all network interfaces of this node."""
-        messages = self._ask(_GET_LINK, netlink.DUMP, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
+        messages = self.ask(_GET_LINK, netlink.DUMP, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
         return [_link(message) for message in messages]
 
-    def _change(self, kind: int, flags: int, body: bytes) -> None:
-        self._ask(kind, flags | netlink.ACKNOWLEDGE, body)
+    def change(self, kind: int, flags: int, body: bytes) -> None:
+        """Send a request, and wait for its acknowledgement."""
+        list(self.ask(kind, flags | netlink.ACKNOWLEDGE, body))
 
-    def _ask(self, kind: int, flags: int, body: bytes) -> list[netlink.Message]:
+    def ask(self, kind: int, flags: int, body: bytes) -> Iterator[netlink.Message]:
+        """Send a request, and yield the responses. A caller that does not read them all must close the socket."""
         self._socket.send(netlink.build(kind, flags | netlink.REQUEST, 1, body))
-        found: list[netlink.Message] = []
         while True:
             for message in netlink.parse(self._socket.recv(1 << 16)):
                 if message.kind == netlink.DONE:
-                    return found
+                    return
                 if message.kind == netlink.ERROR:
                     if message.error_number:
                         raise OSError(message.error_number, os.strerror(message.error_number))
-                    return found
-                found.append(message)
+                    return
+                yield message
 
 
 class NetworkChangeSocket:

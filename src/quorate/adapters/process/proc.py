@@ -7,6 +7,8 @@ library, and little of it, because the sentinel and the process helper load it.
 
 from __future__ import annotations
 
+import contextlib
+import io
 import os
 from pathlib import Path
 
@@ -32,7 +34,26 @@ def state_of(pid: int) -> str:
 
 
 def children_of(parents: set[int]) -> list[int]:
-    """Return the processes whose parents are among `parents`, and which are not among them themselves."""
+    """Return the processes whose parents are among `parents`, and which are not among them themselves.
+
+    The parents should be frozen. The kernel lists children for each thread, and the parent for each process. This
+    function reads whichever is fewer, so the processes of other users cannot make it slow.
+    """
+    threads: list[str] = []
+    for pid in parents:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            threads += [f"/proc/{pid}/task/{name}" for name in os.listdir(f"/proc/{pid}/task")]  # noqa: PTH208 - faster
+    others = Path("/proc").stat().st_nlink - len(parents)  # /proc has one link for each process
+    if len(threads) > others or not Path("/proc/thread-self/children").exists():  # needs CONFIG_PROC_CHILDREN
+        return _search_children(parents)
+    found: list[int] = []
+    for thread in threads:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError), io.FileIO(f"{thread}/children") as file:
+            found += map(int, file.readall().split())
+    return [pid for pid in found if pid not in parents]
+
+
+def _search_children(parents: set[int]) -> list[int]:
     found: list[int] = []
     for name in os.listdir("/proc"):  # noqa: PTH208 - a machine has thousands of processes, and Path is slow
         if not name.isdigit() or int(name) in parents:

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
+from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, restore_routes, static_routes
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import children_of, state_of
 from quorate.core.authority.lease import Suspend
@@ -76,6 +77,8 @@ class Freezer:
         self._ending: dict[Holding, int] = {}
         """What is being ended, each with the handle that shows when to try again."""
         self._removed: set[AddressHolding] = set()
+        self._lost_routes: list[StaticRoute] = []
+        """The routes that the kernel has deleted or changed together with the removed addresses."""
         self._frozen_units: set[UnitHolding] = set()
         self._forbidden: set[UnitHolding] = set()
         self._is_settled = False
@@ -111,11 +114,17 @@ class Freezer:
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
+            addresses = [held for held in self._holdings.held if isinstance(held, AddressHolding)]
+            routes = static_routes() if addresses else []
+            if routes is None:
+                log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are ended")
+                self._give_up(addresses)
             self._stop_programs()
-            addresses = sum(isinstance(held, AddressHolding) for held in self._holdings.held)
-            if addresses <= FEW_ADDRESSES or not block_addresses():
+            if len(addresses) <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
+        left = set(static_routes() or ()) if routes else set()
+        self._lost_routes = [route for route in routes or () if route not in left]
         self._end_others(self._holdings.held)
         self._is_settled, self._check_at = False, 0.0
         log(f"{FREEZES}: {len(self._kept)}; all other groups are ended")
@@ -154,9 +163,13 @@ class Freezer:
         """Freeze the units of the suspended groups, and kill the programs of all others."""
         inside = set(control_groups.processes_in(self._group))
         self._require_nothing_outside(inside)
-        refusing = {self._holdings.resources.get(held) for held in self._of_kept() if not self._freeze(held, inside)}
-        self._kept = {group: own for group, own in self._kept.items() if refusing.isdisjoint(own)}
+        self._give_up([held for held in self._of_kept() if not self._freeze(held, inside)])
         self._end_others([held for held in self._holdings.held if isinstance(held, _PROGRAMS)])
+
+    def _give_up(self, holdings: Iterable[Holding]) -> None:
+        """Take the groups of these holdings out of the suspension."""
+        resources = {self._holdings.resources.get(held) for held in holdings}
+        self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Holding, inside: set[int]) -> bool:
         """Freeze a holding that is outside of the frozen control group. Return False if it must end instead."""
@@ -214,7 +227,7 @@ class Freezer:
     # ---------------------------------------------------------------- the end of a suspension
 
     def resume(self, by: float) -> None:
-        """Add the addresses, and thaw the suspended groups. The kernel kills the sentinel if it is late.
+        """Add the addresses and their routes, and thaw the groups. The kernel kills the sentinel if it is late.
 
         The resource hosts are thawed before the units, because they end the units if the sentinel hangs.
         """
@@ -227,6 +240,7 @@ class Freezer:
                     if isinstance(held, AddressHolding) and held in self._removed:
                         with contextlib.suppress(OSError):  # the resource host waits for the interface
                             route.add_address(_on_interface(held), lifetime_s)
+            restore_routes(self._lost_routes)
             for unit in self._forbidden.intersection(kept):
                 allow_start(unit.unit, unit.control_group)
             frozen_s = boot_time_s() - self._frozen_at

@@ -25,6 +25,7 @@ from quorate.adapters.kernel.interfaces import (
 )
 from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError
+from quorate.adapters.kernel.static_routes import StaticRoute, restore_routes, static_routes
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.lease_page import address_lifetime_s
@@ -54,6 +55,7 @@ class AddressTable:
         self.neighbours = Neighbours()
         self._links: list[Link] = []
         self._known: dict[InterfaceAddress, None] = {}
+        self._static_routes: list[StaticRoute] = []
         self._known_until_s = 0.0
 
     def links(self) -> list[Link]:
@@ -66,13 +68,23 @@ class AddressTable:
         self._read_again()
         return list(self._known)
 
+    def routes_from(self, address: str) -> list[StaticRoute]:
+        """Return the static routes that had this source address just before the addresses were last read."""
+        return [route for route in self._static_routes if route.source == address]
+
+    def restore(self, routes: tuple[StaticRoute, ...]) -> None:
+        """Add the routes of an address that has returned. Raises OSError."""
+        restore_routes(routes)
+        self._static_routes += [route for route in routes if route not in self._static_routes]
+
     def _read_again(self) -> None:
-        """Ask the kernel for all interfaces and addresses, unless the last answer is still current.
+        """Ask the kernel for all routes, interfaces and addresses, unless the last answer is still current.
 
         A node can have hundreds of addresses that come online or are checked together.
         """
         began_s = boot_time_s()
         if began_s >= self._known_until_s:
+            self._static_routes = static_routes() or []
             with self._lock:
                 self._links, self._known = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()

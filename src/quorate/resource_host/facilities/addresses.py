@@ -17,7 +17,7 @@ import contextlib
 import ipaddress
 import itertools
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
@@ -26,6 +26,7 @@ from quorate.adapters.kernel.interfaces import (
     Link,
 )
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
+from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.runtime.overriding import override
@@ -50,6 +51,8 @@ class _Watch:
 
     This address must return first. Otherwise the node would use the service address for its own connections.
     """
+    routes: tuple[StaticRoute, ...] = ()
+    """The routes that had the address as their source at its last health check. The kernel deletes them with it."""
 
 
 class HostedAddresses(Addresses):
@@ -153,6 +156,8 @@ class HostedAddresses(Addresses):
     def link_up(self, address: ServiceAddress) -> bool:
         index = self._on_interface(address).interface_index
         found = any(link.index == index and link.has_link for link in self._address_table.links())
+        if found:
+            self._save_routes(address)
         return found or self._restore_soon(address, "its network interface has no link")
 
     async def _protect(self, address: ServiceAddress, interface_index: int) -> None:
@@ -183,6 +188,12 @@ class HostedAddresses(Addresses):
         return InterfaceAddress(index, address.address, address.prefix_length)
 
     # ---------------------------------------------------------------- short faults
+
+    def _save_routes(self, address: ServiceAddress) -> None:
+        is_watched = address in self._watches and address not in self._restorations
+        if is_watched and self._address_table.present(self._on_interface(address)):
+            routes = tuple(self._address_table.routes_from(address.address))
+            self._watches[address] = replace(self._watches[address], routes=routes)
 
     def _restore_soon(self, address: ServiceAddress, why: str) -> bool:
         """Begin to add an address again. Return False if the resource has not added it, or has lost it for good."""
@@ -228,6 +239,7 @@ class HostedAddresses(Addresses):
             # The sentinel removes addresses, too. It is asked again, because it refuses from that moment on.
             await self._protect(address, link.index)
             self._add(address)
+            self._address_table.restore(watch.routes)
         except (FacilityError, OSError) as problem:
             return str(problem)
         return ""

@@ -1,0 +1,85 @@
+"""Save static routes, and add them again after their address has returned (man 7 rtnetlink).
+
+With an IPv4 address, the kernel deletes the routes that have it as their source. With the last address of an interface,
+it deletes all routes over this interface. An IPv6 route stays, but loses its source. The kernel announces none of this.
+Routing daemons and the kernel restore their own routes, so only those of `ip route add` and the like are saved.
+
+The sentinel loads this module, so this module uses only Python's standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import socket
+import struct
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from quorate.adapters.kernel.interfaces import RouteSocket
+from quorate.runtime import netlink
+
+MAX_ROUTES: Final = 5000
+"""A longer routing table is not read. A router can have a million routes, and the sentinel has only milliseconds."""
+
+_NEW_ROUTE, _GET_ROUTE = 24, 26
+_HEADER = struct.Struct("=8sI")  # struct rtmsg: eight single bytes, and the flags
+_FAMILY_AT, _PROTOCOL_AT, _SCOPE_AT = 0, 5, 6
+_STATIC: Final = frozenset({3, 4})  # RTPROT_BOOT, RTPROT_STATIC
+_SOURCE, _MULTIPATH, _STATISTICS, _NEXT_HOP_ID = 7, 9, 12, 30
+_NEXT_HOP: Final = frozenset({4, 5, _MULTIPATH, 18, 21, 22})
+"""The attributes that the kernel lists beside the id of a next hop, but refuses beside it."""
+_ON_LINK: Final = 0x4
+"""The only flag of a route that is a setting. The others report a state, and the kernel refuses them."""
+_CACHED: Final = 0x200
+_HOP = struct.Struct("=HB")  # the beginning of struct rtnexthop: length and flags
+
+
+@dataclass(frozen=True, slots=True)
+class StaticRoute:
+    """A route as the body of the request that adds it. `source` is its preferred source address, or empty."""
+
+    request: bytes
+    source: str
+
+
+def static_routes() -> list[StaticRoute] | None:
+    """Return the static routes of all tables, or None if there are more than MAX_ROUTES routes. Raises OSError."""
+    with contextlib.closing(RouteSocket()) as kernel:
+        listed = list(itertools.islice(kernel.ask(_GET_ROUTE, netlink.DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1))
+    if len(listed) > MAX_ROUTES:
+        return None
+    return [route for message in listed if (route := parse_route(message.body))]
+
+
+def parse_route(listed: bytes) -> StaticRoute | None:
+    """Return a route that the kernel has listed, or None if it is not static."""
+    header, flags = _HEADER.unpack_from(listed)
+    if header[_PROTOCOL_AT] not in _STATIC or flags & _CACHED:
+        return None
+    found = netlink.attributes(listed[_HEADER.size :])
+    if _MULTIPATH in found:
+        found[_MULTIPATH] = _without_states(found[_MULTIPATH])
+    refused = {_STATISTICS, *(_NEXT_HOP if _NEXT_HOP_ID in found else ())}
+    attributes = b"".join(netlink.attribute(kind, value) for kind, value in found.items() if kind not in refused)
+    source = netlink.address_text(found[_SOURCE]) if _SOURCE in found else ""
+    return StaticRoute(_HEADER.pack(header, flags & _ON_LINK) + attributes, source)
+
+
+def _without_states(next_hops: bytes) -> bytes:
+    hops, start = bytearray(next_hops), 0
+    while start < len(hops):
+        length, flags = _HOP.unpack_from(hops, start)
+        _HOP.pack_into(hops, start, length, flags & _ON_LINK)
+        start += length
+    return bytes(hops)
+
+
+def restore_routes(routes: Iterable[StaticRoute]) -> None:
+    """Add routes again. Skip those that exist, and those whose source or interface is gone. Raises OSError."""
+    with contextlib.closing(RouteSocket()) as kernel:
+        for route in sorted(routes, key=lambda one: -one.request[_SCOPE_AT]):  # the route to a gateway comes first
+            how = netlink.REPLACE if route.request[_FAMILY_AT] == socket.AF_INET6 else netlink.APPEND
+            with contextlib.suppress(OSError):
+                kernel.change(_NEW_ROUTE, netlink.CREATE | how, route.request)
