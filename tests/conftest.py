@@ -72,6 +72,7 @@ TOGETHER = (
     (
         "test_real_cluster",
         "test_silent_networks",
+        "test_agents_without_lease",
         "test_replicated_database",
         "test_drills_on_nodes",
         "test_checks_on_nodes",

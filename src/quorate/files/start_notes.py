@@ -9,6 +9,11 @@ from typing import Final
 SUFFIX: Final = ".json"
 
 
+def mark_path(marks: Path, resource_id: str) -> Path:
+    """Return the path of the copy of a start note that a reboot deletes, and that needs no room on a disk."""
+    return marks / f"{resource_id}.started"
+
+
 def noted_resources(folder: Path) -> list[str]:
     """Return the ids of the resources with a start note, the last one that was started first."""
     found: dict[str, int] = {}

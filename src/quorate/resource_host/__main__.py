@@ -55,6 +55,7 @@ def _settings(arguments: list[str]) -> HostSettings:
     parser.add_argument(
         "--start-notes", type=Path, help="folder for the notes of started agents; default: beside the socket"
     )
+    parser.add_argument("--stop", nargs="+", default=(), metavar="ID", help="only stop these agents, and exit")
     given = parser.parse_args(arguments)
     return HostSettings(
         name=given.name,
@@ -66,6 +67,7 @@ def _settings(arguments: list[str]) -> HostSettings:
         heartbeat_keys=given.heartbeat_keys,
         replicas=given.replicas,
         start_notes=given.start_notes or given.socket.with_name("started"),
+        stop=tuple(given.stop),
     )
 
 
@@ -75,7 +77,11 @@ async def _serve(settings: HostSettings) -> None:
     try:
         runner = Runner(settings)
         sys.stdout = sys.stderr = runner.known_secrets.standard_error()
-        await runner.run()
+        if not settings.stop:
+            await runner.run()
+        elif failures := await runner.stop_agents():
+            sys.stderr.write("".join(f"{failure}\n" for failure in failures))
+            status = 1
     except (OSError, BadLeasePage) as problem:
         print(f"quorate host {settings.name}: {problem}", file=sys.stderr)  # noqa: T201 - it has no other voice yet
         status = EXIT_USAGE

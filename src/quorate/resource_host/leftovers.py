@@ -7,11 +7,12 @@ next one does it by itself, and reports these resources as stopping. So their gr
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
 from quorate.resource_host.facilities.holdings import HoldingsClient
-from quorate.resource_host.facilities.start_notes import StartNote, StartNotes
+from quorate.resource_host.facilities.start_notes import AgentAction, StartNote, StartNotes
 from quorate.resource_host.type_code import readable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
@@ -20,9 +21,11 @@ from quorate.wire import host_channel as channel
 from quorate.wire.holdings import OtherHolding
 
 STOP_AGAIN_S: Final = 2.0
+MAX_STOPS: Final = 16
+"""So many agents stop at the same time after the end of the lease."""
 
-AskAgent = Callable[[channel.Open, bool], Awaitable[str]]
-"""Returns what an agent finds of a resource. With True, the agent then stops it. Can raise anything."""
+AskAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
+"""Returns what an agent finds of a resource. Can raise anything."""
 
 
 class Leftovers:
@@ -44,21 +47,46 @@ class Leftovers:
         spec = note.spec if note is not None else command.spec
         try:
             if note is not None and command.may_stop:
-                await self._stop(note)
+                await self._stop(note, "stop if found")
             elif spec is not None:
-                return channel.ControlAnswer(command.request_id, await self._ask(spec, False))
+                return channel.ControlAnswer(command.request_id, await self._ask(spec, "probe"))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             if note is not None:
                 return channel.ControlAnswer(command.request_id, problem=readable(problem))
         return channel.ControlAnswer(command.request_id, "")
 
-    async def _stop(self, note: StartNote) -> None:
+    async def _stop(self, note: StartNote, action: AgentAction) -> None:
         resource_id = note.spec.resource_id
-        if found := await self._ask(note.spec, True):
+        if found := await self._ask(note.spec, action):
             words = f"it was left over on this node, and is stopped now: {found}"
             self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
-        self._notes.delete(resource_id)
         await self._holdings.release(resource_id, OtherHolding(resource_id))
+        self._notes.delete(resource_id)
+
+    async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
+        """Stop the agents of these resources: groups side by side, and each group in this order. Return the failures.
+
+        The notes stay, because the sentinel may die before it has the result.
+        """
+        failures, groups, turns = list[str](), defaultdict[str, list[channel.Open]](list), asyncio.Semaphore(MAX_STOPS)
+        for resource_id in resources:
+            if (note := self._notes.read(resource_id)) is None:
+                failures.append(f"resource {resource_id} is no OCF agent; only a reboot undoes what it has changed")
+            else:
+                groups[note.spec.group].append(note.spec)
+
+        async def stop(specs: list[channel.Open]) -> None:
+            for spec in specs:
+                try:
+                    async with turns:
+                        await self._ask(spec, "undo")
+                except Exception as problem:  # noqa: BLE001 - a type may raise anything
+                    failures.append(f"resource {spec.group}/{spec.name} does not stop: {readable(problem)}")
+
+        async with asyncio.TaskGroup() as tasks:
+            for group, specs in groups.items():
+                tasks.create_task(stop(specs), name=f"stop {group}")
+        return failures
 
     def stop_after_crash(self, note: StartNote) -> asyncio.Task[None]:
         """Begin to stop a resource that a dead host has left. The task ends when the resource has stopped."""
@@ -68,7 +96,7 @@ class Leftovers:
     async def _stop_at_last(self, note: StartNote) -> None:
         while True:
             try:
-                await self._stop(note)
+                await self._stop(note, "undo")
                 break
             except Exception as problem:  # noqa: BLE001 - a type may raise anything
                 self._show(note, channel.ReportedState.UNABLE_TO_STOP, readable(problem))

@@ -39,7 +39,7 @@ from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.reservations import HostedReservations
-from quorate.resource_host.facilities.start_notes import StartNotes
+from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
 from quorate.resource_host.facilities.stored_values import HostedValues
 from quorate.resource_host.facilities.units import HostedUnits
 from quorate.resource_host.known_secrets import KnownSecrets
@@ -154,6 +154,15 @@ class Runner:
             self._addresses.close()
             if self._own_code is not None:
                 self._own_code.close()
+
+    async def stop_agents(self) -> list[str]:
+        """Do nothing but stop the agents that the settings name (decision 0270). Return the failures."""
+        self._watchdog_thread.start()
+        try:
+            return await self._leftovers.stop_without_lease(self._settings.stop)
+        finally:
+            self._launcher.close()
+            self._watchdog_thread.stop()
 
     def inventory(self) -> channel.InventoryReport:
         """Return the state of every resource in this resource host."""
@@ -315,13 +324,13 @@ class Runner:
         self._opening[resource_id] = task
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
-    async def _ask_agent(self, spec: channel.Open, stops: bool) -> str:
+    async def _ask_agent(self, spec: channel.Open, action: AgentAction) -> str:
         """Ask an agent in an instance of its own, which can have other properties than the resource has now."""
         kind = await in_thread(find_type, spec.type_name)
         properties = complete_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_search=True)
         try:
-            return await instance.search(stops=stops)
+            return await instance.search(action)
         finally:
             del self._ends[instance.resource_id]
             self._sockets.pop(instance.resource_id).close()

@@ -21,3 +21,5 @@ class HostSettings(LocalValue, kw_only=True):
     replicas: Path
     """The folder with what the node must know about its replicas after a restart."""
     start_notes: Path
+    stop: tuple[str, ...] = ()
+    """The ids of resources. If there are any, the host only stops their agents, and takes no commands."""

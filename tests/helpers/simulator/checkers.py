@@ -96,7 +96,7 @@ class Checker(MutableState):
     def put_out(self, node: int, now: float) -> None:
         """Record that a silent node was declared down, and check the expulsion limit.
 
-        Nodes that left, asked to return, or were confirmed to be off by a person do not count for the limit.
+        Nodes that left, are heard, ask to return, or were confirmed to be off by a person do not count for the limit.
         """
         self.expelled = [*(one for one in self.expelled if now - one[1] < SHIPPED.expulsion_period_s), (node, now)]
         if 0 < self.expulsion_limit < len(self.expelled):

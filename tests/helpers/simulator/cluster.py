@@ -263,8 +263,9 @@ class SimCluster:
             return
         if after.state == "up" and after.incarnation == before.incarnation:
             return
+        is_heard = self.nodes[after.node].running("sentinel") and not self.media.cut_off(after.node)
         asks = bool(self.engine.read(keys=[keys.join(after.node)]).items)
-        if after.state == "down" and after.proof not in {"released", "confirmed"} and not asks:
+        if after.state == "down" and after.proof not in {"released", "confirmed"} and not (asks or is_heard):
             self.checker.put_out(after.node, self.timeline.wall_s)
         node = self.nodes[after.node]
         loop = node.sentinel.loop

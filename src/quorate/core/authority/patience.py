@@ -79,7 +79,8 @@ class Patience:
         self._revoked_since = {one.peer: self._revoked_since.get(one.peer, context.now) for one in heard if not one.up}
         for peer, since in self._revoked_since.items():
             wait_s = SUSPENDED_SUSPICIONS * context.suspicion_s(peer.node)
-            due = since + (wait_s if peer in self._seen_up else max(wait_s, ADMISSION_READ_S))
+            was_up = peer in self._seen_up or context.view.hears(peer.node) is not None
+            due = since + (wait_s if was_up else max(wait_s, ADMISSION_READ_S))
             if context.now >= due:
                 yield peer
             else:

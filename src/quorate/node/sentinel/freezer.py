@@ -29,13 +29,12 @@ from quorate.core.authority.messages import GroupLimit
 from quorate.files import control_groups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import Holdings, close_handle, end_holding, in_ending_order
+from quorate.node.sentinel.holdings import Holdings, close_handle, in_ending_order
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import (
     AddressHolding,
     ControlGroupHolding,
     Holding,
-    OtherHolding,
     ProcessHolding,
     UnitHolding,
 )
@@ -105,8 +104,6 @@ class Freezer:
         `block_addresses` returns True if the address guard blocks all addresses. It can take 50 ms, and the resource
         hosts do not wait so long for the freeze.
         """
-        if others := [held.resource for held in self._holdings.held if isinstance(held, OtherHolding)]:
-            raise CannotSuspend(f"only the type of resource {others[0]} can undo what it has changed")
         self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
         with kernel.killed_at(order.by):
             self._frozen_at = boot_time_s()
@@ -212,7 +209,7 @@ class Freezer:
         kept = set(self._of_kept())
         for held in in_ending_order(holdings):
             if held not in kept and held not in self._ending and not isinstance(held, AddressHolding):
-                handle = end_holding(held)
+                handle = self._holdings.end(held)
                 if handle >= 0:
                     self._ending[held] = handle
 
@@ -232,6 +229,7 @@ class Freezer:
         The resource hosts are thawed before the units, because they end the units if the sentinel hangs.
         """
         assert self._frozen_at is not None
+        self._holdings.forget_stops(has_hosts=True)
         kept = self._of_kept()
         with kernel.killed_at(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))

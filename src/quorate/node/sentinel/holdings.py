@@ -31,6 +31,7 @@ from quorate.adapters.replicated_disks import end_replicated_disk
 from quorate.files.control_groups import end_control_group
 from quorate.files.unit_permissions import end_unit, forbid_start, stop_list_path
 from quorate.node.hardening import log
+from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.runtime.own_programs import python_module
 from quorate.wire.holdings import (
     AddressHolding,
@@ -51,14 +52,16 @@ from quorate.wire.holdings import (
 class Holdings:
     """Lists the processes and addresses that resources use now, and the incarnation of the node that started them."""
 
-    def __init__(self, path: Path, boot_id: str) -> None:
+    def __init__(self, path: Path, boot_id: str, agents: AgentStop | None = None) -> None:
         """Read the list that a former sentinel left on disk.
 
         After a reboot, no process or address of that list exists any more, but the incarnation in the list is still
-        needed.
+        needed. Without `agents`, only a reboot ends what an OCF agent has changed.
         """
         self._path = path
         self._boot_id = boot_id
+        self._agents = agents
+        self._waiting_agents: set[Holding] = set()
         self.incarnation = ""
         self.same_boot = False
         self.held: dict[Holding, str] = {}
@@ -132,6 +135,28 @@ class Holdings:
         self.held.clear()
         self.resources.clear()
         self._try_write()
+        self.forget_stops(has_hosts=False)
+
+    def forget_stops(self, *, has_hosts: bool) -> None:
+        """Note that agents may start again, so that their earlier stops prove nothing any more."""
+        self._waiting_agents.clear()
+        if self._agents is not None:
+            self._agents.forget(has_hosts=has_hosts)
+
+    def end(self, holding: Holding) -> int:
+        """Begin to end a holding, as `end_holding` does. For the changes of an agent, call its `stop`."""
+        if not isinstance(holding, OtherHolding) or self._agents is None:
+            return end_holding(holding)
+        if self._agents.has_stopped(holding.resource):
+            return -1
+        # The first call starts no process: everything else must be killed or frozen within G.
+        if holding in self._waiting_agents and self._agents.is_due:
+            others = (held for held in (*reversed(self.held), holding) if isinstance(held, OtherHolding))
+            resources = dict.fromkeys(held.resource for held in others)
+            if not any(_still_runs(held) for held, own in self.resources.items() if own in resources):
+                self._agents.begin(resources)
+        self._waiting_agents.add(holding)
+        return kernel.timer(AGENT_STOP_CHECK_S)
 
     def _try_write(self) -> None:
         """Write the list to disk. If that fails, only log the failure.
@@ -154,6 +179,14 @@ class Holdings:
         temporary.replace(self._path)  # no fsync: the file must survive processes, not the machine
 
 
+def _still_runs(holding: Holding) -> bool:
+    """Kill the processes of a holding. Return True if one is left, which could redo what `stop` has undone."""
+    handle = end_holding(holding) if isinstance(holding, ProcessHolding | ControlGroupHolding) else -1
+    if handle >= 0:
+        os.close(handle)
+    return handle >= 0
+
+
 @functools.lru_cache(maxsize=2048)
 def _entry(holding: Holding, host: str, resource: str) -> str:
     """Return one entry of the list as JSON. The whole list is written at each start of a program."""
@@ -174,6 +207,8 @@ CONTROL_GROUP_CHECK_S: Final = 0.005
 """Seconds between two attempts to remove a control group whose processes were killed."""
 UNIT_STOP_CHECK_S: Final = 0.1
 """Seconds between two checks if a unit has stopped whose stop began earlier."""
+AGENT_STOP_CHECK_S: Final = 0.05
+"""Seconds between two checks if an OCF agent has stopped."""
 NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """Errors of pidfd_open for a process id that is unused, or that now belongs to a thread. For a thread, kernels differ.
 """

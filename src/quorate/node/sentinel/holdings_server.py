@@ -166,7 +166,7 @@ class HoldingsServer:
         ending: dict[int, Holding] = {}
         for held in in_ending_order(self.holdings.held):
             try:
-                handle = end_holding(held)
+                handle = self.holdings.end(held)
             except OSError as problem:
                 raise LeftoversRemain(f"{held} cannot be ended: {problem}") from problem
             if handle >= 0:
@@ -180,11 +180,6 @@ class HoldingsServer:
         kernel ends the child processes of the sentinel. The next sentinel reads the same list and ends the rest. Nobody
         confirms that the incarnation has ended before all its processes and addresses have ended.
         """
-        if others := [held.resource for held in self.holdings.held if isinstance(held, OtherHolding)]:
-            log(
-                f"only the types of these resources can undo what they have changed: {', '.join(others)}. "
-                "This node joins the cluster again after a reboot"
-            )
         handles = self._end_held()
         for name, child in children.table.items():
             if name.startswith(HOST_PREFIX) and child.handle >= 0:
@@ -195,7 +190,7 @@ class HoldingsServer:
     def _end_held(self) -> dict[int, Callable[[int], None]]:
         """Begin to end everything on the list. Return the pid handles, each with the function that closes it."""
         ordered = in_ending_order(self.holdings.held)
-        return {handle: close_handle for held in ordered if (handle := end_holding(held)) >= 0}
+        return {handle: close_handle for held in ordered if (handle := self.holdings.end(held)) >= 0}
 
     def _wait_for_ends(self, incarnation: str, handles: dict[int, Callable[[int], None]]) -> None:
         self._pending_handles[incarnation] = waiting = set(handles)
@@ -229,7 +224,13 @@ class HoldingsServer:
         The function also tries again to end processes and addresses that could not be ended before.
         """
         self.host_died(host)
-        return all(owner != host or isinstance(held, OtherHolding) for held, owner in self.holdings.held.items())
+        left = (held for held, owner in self.holdings.held.items() if owner == host)
+        return all(isinstance(held, OtherHolding) and not self.is_ending for held in left)
+
+    @property
+    def is_ending(self) -> bool:
+        """True from `end_all` until everything has ended."""
+        return bool(self._pending_handles)
 
     def host_died(self, host: str) -> None:
         """End the processes and addresses that a resource host left when it ended.

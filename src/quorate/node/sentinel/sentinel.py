@@ -29,6 +29,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import harden, lock_for_process, log
 from quorate.node.sentinel.address_guard import SentinelAddressGuard
+from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.node.sentinel.drills import DrillRunner, addresses_of_others
 from quorate.node.sentinel.fabric_routes import FabricRoutes
 from quorate.node.sentinel.freezer import Freezer
@@ -96,8 +97,9 @@ class Sentinel:
         file_paths.hosts.mkdir(parents=True, exist_ok=True)
         boot = boot_id(file_paths.boot_id)
         self._selector = selectors.DefaultSelector()
+        agents = AgentStop(file_paths)
         self._holdings_server = HoldingsServer(
-            Holdings(file_paths.holdings, boot),
+            Holdings(file_paths.holdings, boot, agents),
             self._selector,
             lambda: self.loop.lease.goes_on(boot_time_s()),
             self._all_ended,
@@ -175,6 +177,7 @@ class Sentinel:
                 lambda groups: self.loop.settled(groups, boot_time_s()),
             )
             self._freezer.kill_all()  # a former sentinel can have left it frozen
+        agents.children.groups = self._processes.children.groups
         self._next_program = NextProgram(
             file_paths,
             options,
@@ -283,7 +286,8 @@ class Sentinel:
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
             self._check(now)
-        self.done = self._stopping and not self._processes.children.running()
+        may_still_end = self._holdings_server.is_ending and bool(self._kill_at)
+        self.done = self._stopping and not self._processes.children.running() and not may_still_end
 
     def _needs_check(self, now: float) -> bool:
         since_s = now - self._checked_at

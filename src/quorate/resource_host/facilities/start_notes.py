@@ -11,12 +11,16 @@ import contextlib
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Literal
 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.paths import make_folder, write_file
-from quorate.files.start_notes import SUFFIX, noted_resources
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.files.start_notes import SUFFIX, mark_path, noted_resources
+from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
+
+AgentAction = Literal["probe", "stop if found", "undo"]
+"""What an agent does about a resource that does not run in this host. *undo* calls `stop` whatever `monitor` says."""
 
 
 class StartNote(Value, frozen=True):
@@ -43,14 +47,17 @@ class StartNotes:
 
     def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
         """Note that this host starts a resource. This waits for the disk. Raises OSError."""
-        make_folder(self._folder, 0o700)
         note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
-        self._mark(spec.resource_id).touch()
-        folder = os.open(self._folder, os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            write_file(folder, f"{spec.resource_id}{SUFFIX}", encode(note))
-        finally:
-            os.close(folder)
+        _write(self._mark(spec.resource_id), note)
+        make_folder(self._folder, 0o700)
+        _write(self._folder / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
+
+    def renew_secrets(self, spec: Open) -> None:
+        """Take the secrets that were encrypted with a new key, because `stop` may need them. Raises OSError."""
+        if spec.secrets and (note := self.read(spec.resource_id)) is not None:
+            old = note.spec.secrets
+            same = {name: one for name, one in spec.secrets.items() if name in old and old[name].set_by == one.set_by}
+            _write(self._mark(spec.resource_id), replace(note, spec=replace(note.spec, secrets={**old, **same})))
 
     def delete(self, resource_id: str) -> None:
         """Note that a resource has stopped. If the note cannot be deleted, the agent is only asked once more."""
@@ -60,10 +67,10 @@ class StartNotes:
 
     def read(self, resource_id: str) -> StartNote | None:
         """Return the note of a resource, or None if there is none that can be read."""
-        try:
-            return decode((self._folder / f"{resource_id}{SUFFIX}").read_bytes(), StartNote)
-        except (OSError, Damaged):
-            return None
+        for path in (self._mark(resource_id), self._folder / f"{resource_id}{SUFFIX}"):
+            with contextlib.suppress(OSError, Damaged):
+                return decode(path.read_bytes(), StartNote)
+        return None
 
     def of_dead_host(self) -> Iterator[StartNote]:
         """Return the notes that an earlier host of this name has left since the last boot."""
@@ -73,7 +80,15 @@ class StartNotes:
                 yield note  # after an upgrade, the earlier host runs on under another name
 
     def _mark(self, resource_id: str) -> Path:
-        return self._marks / f"{resource_id}.started"
+        return mark_path(self._marks, resource_id)
+
+
+def _write(path: Path, note: StartNote, *, lasting: bool = False) -> None:
+    folder = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        write_file(folder, path.name, encode(note), lasting=lasting)
+    finally:
+        os.close(folder)
 
 
 def _runs(pid: int, start_time: int) -> bool:

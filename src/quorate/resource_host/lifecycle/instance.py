@@ -9,10 +9,11 @@ resource type. When that function returns, its return is the next event.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol, assert_never
+from typing import TYPE_CHECKING, Any, Final, Protocol, assert_never, cast
 
 from quorate.model.base import replace
 from quorate.model.resources.agents import is_agent
@@ -20,7 +21,7 @@ from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
 from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.facilities.start_notes import StartNotes
+from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resource_host.lifecycle.context import LOG_LINES, LOG_TEXT_LIMIT, HostOfContext, InstanceContext
 from quorate.resource_host.lifecycle.health_check import RepeatedCheck
@@ -48,6 +49,9 @@ from quorate.sdk.resource_type import (
     UnknownVerb,
 )
 from quorate.wire.host_channel import ControlAnswer, FailureKind, Open, ReplicaReport, ReportedState, State, encode
+
+if TYPE_CHECKING:
+    from quorate.resources.ocf.agent import OcfAgent
 
 SEARCH_SUFFIX: Final = "~"
 """The end of the id under which an agent is asked for leftovers, beside the instance of the resource itself."""
@@ -208,6 +212,9 @@ class Instance:
             self._notice_task = start_task(
                 self._notify_type(self._notice_task, new_notices), f"tell {self.resource_id}"
             )
+        if self._has_start_note and spec.secrets != self.spec.secrets:
+            with contextlib.suppress(OSError):  # a stop without the secret fails, and says so
+                self._resource_host.start_notes.renew_secrets(spec)
         self.spec = spec
         self._name_replicas()
         self._calls.limit(spec.deadlock_timeout_ms)
@@ -280,11 +287,14 @@ class Instance:
         if deleted:
             self._resource_host.known_secrets.forget(self.resource_id)
 
-    async def search(self, *, stops: bool) -> str:
-        """Return what `probe` of the resource type finds. With `stops`, end it. Raises what the type raises."""
+    async def search(self, action: AgentAction) -> str:
+        """Return what `probe` of the type finds, and end it if `action` says so. Raises what the type raises."""
         try:
+            if action == "undo":
+                await self._calls.call("stop", cast("OcfAgent", self._type).undo)
+                return ""
             found = await self._calls.call("probe", self._type.probe)
-            if stops:
+            if action == "stop if found":
                 await self._calls.call("end found", self._type.end_found)
             return found
         finally:
@@ -430,8 +440,8 @@ class Instance:
                 await call_type(self._type.end_found)
             self._probed_token = token
         await self._paths.require(self.properties)
+        await self._write_start_note()  # first, because the sentinel needs it to end what is registered
         await self._resource_host.register_other_changes(self)
-        await self._write_start_note()
         if self.replica is None:
             await call_type(self._type.online)
         elif self.promotion is None:
@@ -455,11 +465,11 @@ class Instance:
 
     async def _go_offline(self) -> None:
         await call_type(self._type.offline)
-        self._delete_start_note()
         if self.replica is not None:
             await self.replica.stopped()
         # The node may stop as soon as the resource is reported as offline, so the sentinel must know it before.
         await self._resource_host.release_other_changes(self)
+        self._delete_start_note()
 
     async def _probe(self) -> str:
         try:
@@ -477,9 +487,9 @@ class Instance:
 
     async def _terminate(self) -> None:
         await self._end.run(self._may_force, lambda problem: self.handle_event(phases.StopFailed(problem)))
+        await self._resource_host.release_other_changes(self)
         if self.kind.manifest.changes_more:  # other agents were only killed, and can have left files
             self._delete_start_note()
-        await self._resource_host.release_other_changes(self)
         if self.replica is not None:
             self.replica.ended()
         self.handle_event(phases.CallReturned(phases.Call.TERMINATE))

@@ -126,6 +126,16 @@ class OcfAgent(SandboxedService):
         if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
             require("stop", await self._call("stop"))
 
+    async def undo(self) -> None:
+        """Call `stop` for a service whose processes were killed. Raises ResourceProblem unless it has stopped.
+
+        `monitor` cannot replace this call: it may see only that the process is gone, while an address is still there.
+        """
+        await self._open_sandbox()
+        require("stop", await self._call("stop"))
+        if (await self._probe()).exit_code in RUNS:
+            raise ResourceFailed("the agent still finds the service, although stop has succeeded")
+
     async def _probe(self) -> CallEnd:
         if self._sandbox is None:
             await self._open_sandbox()

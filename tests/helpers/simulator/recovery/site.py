@@ -17,6 +17,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused
 from quorate.model.records import Put
+from quorate.model.resources.type_reports import TypesFact
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.schema.nodes import EvictRequest
 from simulator.cluster import SimCluster
@@ -59,6 +60,8 @@ class Site(SimCluster):
         super().__init__(options)
         self._changes = itertools.count(1)
         self.evicted: set[int] = set()
+        for number in self.nodes:
+            self.put(f"{keys.FACT}{number}/types", TypesFact(versions={"sim": "1"}))
 
     def wait(self, for_s: float, until: Callable[[], object] = lambda: False) -> None:
         """Let the cluster run for some seconds, or until the condition is true."""

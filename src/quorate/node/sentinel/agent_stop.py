@@ -1,0 +1,82 @@
+"""Let the OCF agents of a node without a lease undo what they have changed (decision 0270).
+
+The sentinel cannot remove the addresses, routes or links of an agent. It starts a resource host that takes no commands,
+and only calls `stop`. The exit status 0 of this host is the only proof. No timeout replaces it, and the watchdog gets
+no signal meanwhile.
+
+The sentinel loads this module, so this module uses only Python's standard library.
+"""
+
+from __future__ import annotations
+
+import select
+import signal
+from collections.abc import Iterable
+from typing import Final
+
+from quorate.files.start_notes import mark_path
+from quorate.node.config.paths import FilePaths
+from quorate.node.hardening import log
+from quorate.node.sentinel.processes import Child, Children
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.own_programs import python_module
+
+NAME: Final = "agent-stop"
+FIRST_PAUSE_S: Final = 1.0
+LONGEST_PAUSE_S: Final = 30.0
+"""The pause after a failed attempt doubles up to so many seconds."""
+
+
+class AgentStop:
+    """Runs the process that stops agents, one at a time, and remembers which agents it has stopped."""
+
+    def __init__(self, file_paths: FilePaths) -> None:
+        self.children = Children(file_paths.log, lambda _: None, self._ended)
+        self._paths = file_paths
+        self._stopping = self._stopped = frozenset[str]()
+        self._next_at, self._pause_s = 0.0, FIRST_PAUSE_S
+
+    def has_stopped(self, resource: str) -> bool:
+        """Return True if the agent of this resource has stopped it since the last call of `forget`."""
+        if (child := self.children.table.get(NAME)) is not None and child.handle >= 0:
+            poll = select.poll()
+            poll.register(child.handle, select.POLLIN)
+            if poll.poll(0):
+                self.children.reap(NAME, boot_time_s())
+        return resource in self._stopped
+
+    @property
+    def is_due(self) -> bool:
+        """True if no attempt runs, and the pause after a failed one is over."""
+        return not self.children.running() and boot_time_s() >= self._next_at
+
+    def begin(self, resources: Iterable[str]) -> None:
+        """Begin to stop these resources in this order. None of their processes may be left."""
+        paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
+        self._stopping, self._next_at = frozenset(left), boot_time_s() + FIRST_PAUSE_S
+        argv = (
+            *python_module("quorate.resource_host", "--name", NAME, "--socket", str(paths.hosts / f"{NAME}.sock")),
+            *("--lease", "-", "--holdings", "-", "--secret-keys", str(paths.secret_keys)),
+            *("--start-notes", str(paths.start_notes), "--stop", *left),
+        )
+        self.children.table.clear()
+        self.children.keep(NAME, argv, boot_time_s())
+
+    def _ended(self, _: Child, status: int) -> None:
+        if status == 0:
+            self._stopped |= self._stopping
+            log(f"OCF agents that have stopped: {len(self._stopping)}")
+        elif self._stopping:
+            log(
+                f"a resource does not stop; see {self._paths.log / NAME}.log. This node tries again in "
+                f"{self._pause_s:g} s. It joins the cluster only after a successful stop, or after a reboot"
+            )
+            self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S)
+
+    def forget(self, *, has_hosts: bool) -> None:
+        """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts go on."""
+        self.children.end(NAME, signal.SIGKILL)
+        for resource in () if has_hosts else self._stopped:
+            mark_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again
+        self._stopping = self._stopped = frozenset()
+        self._next_at, self._pause_s = 0.0, FIRST_PAUSE_S
