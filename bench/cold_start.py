@@ -40,6 +40,7 @@ def formation(profile: str) -> tuple[Scenario, float, float]:
     scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
     began_s = boot_time_s()
     scenario.bring_up()
+    scenario.allow_repeated_failures()
     entries = failover_phases.read(scenario.lab.folder, began_s)
     # The logs tell the times. Commands that ask again and again would take the processor time that the nodes need.
     up_s = max(entry.at_s for entry in entries if entry.fields.get("branch") in {"first forming", "admit"})

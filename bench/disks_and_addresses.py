@@ -156,6 +156,7 @@ def addresses_s(count: int) -> float:
     scenario = Scenario(Lab.make(LAB, 3, "fast", namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         lab = scenario.lab
         done = backends.run(
             lab.backend, lab.machine(1), (sys.executable, "-c", MAKE, str(count)), limit_s=LIMIT_S, capture=True

@@ -45,6 +45,7 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
     both = 0
     try:
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         scenario.make_group(failback=False)
         start_ms = server_start_ms()
         for _ in range(runs):

@@ -94,6 +94,7 @@ def main() -> None:
     scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         measure(scenario, chosen.groups, chosen.profile, chosen.runs, viewers=chosen.viewers)
     finally:
         clear(folder)

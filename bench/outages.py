@@ -45,6 +45,7 @@ class Bench:
         self.both = 0
         self.scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
         self.scenario.bring_up()
+        self.scenario.allow_repeated_failures()
         self.scenario.make_group()
         self.start_ms = server_start_ms()
 

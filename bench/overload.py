@@ -94,6 +94,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
     scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         scenario.make_group(f"node{min(nodes, 2)}", failback=False)
         owner = scenario.owner().name
         time.sleep(2.0)

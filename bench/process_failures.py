@@ -115,6 +115,7 @@ class Soak:
         self.scenario = Scenario(made, lambda _: None)
         self.lab = self.scenario.lab
         self.scenario.bring_up()
+        self.scenario.allow_repeated_failures()
         self.scenario.make_group(failback=False)  # a failback would interrupt the service on purpose
         bound_s = self.scenario.ask("status")["takeover_bound_s"]
         assert isinstance(bound_s, float)

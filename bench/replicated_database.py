@@ -163,6 +163,7 @@ class Quorate(Database):
             clear(folder)
         super().__init__(Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
         self._scenario.bring_up()
+        self._scenario.allow_repeated_failures()
         cli = self._scenario.cli
         cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
         cli(1, "group", "create", "db", "--preferred", "node1")

@@ -72,6 +72,7 @@ class Move:
 def set_up(scenario: Scenario, grace_s: int) -> None:
     """Create a group with a disk, an NFS share and an address, and bring it online."""
     scenario.bring_up()
+    scenario.allow_repeated_failures()
     disks = SharedDisks(scenario.lab, (GROUP,))
     for number in (1, 2):
         disks.attach(number)

@@ -37,6 +37,7 @@ def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
     try:
         scenario = Scenario(Lab.make(LAB, len(NODES), profile, namespaces=True, systemd=systemd), lambda _: None)
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         scenario.make_group()
         yield Cluster(scenario)
     finally:

@@ -58,6 +58,7 @@ def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
     try:
         scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         wait_for_processors()
         if nodes > 3:
             scenario.cli(1, "node", "set", f"node{nodes}", "weight=0")

@@ -51,6 +51,7 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
     both = 0
     try:
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         scenario.make_group(failback=False)
         start_ms = server_start_ms()
         for _ in range(runs):

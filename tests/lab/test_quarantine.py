@@ -21,7 +21,7 @@ def lab(three_nodes: Lab) -> Iterator[Lab]:
     """Three nodes that vote. A node is quarantined after two failures."""
     quorate_output(three_nodes, 1, "cluster", "set", "QuarantineThreshold=2", "QuarantineDuration=600")
     yield three_nodes
-    quorate_output(three_nodes, 1, "cluster", "set", "QuarantineThreshold=0")
+    quorate_output(three_nodes, 1, "cluster", "set", "QuarantineThreshold=3", "QuarantineDuration=7200")
 
 
 def state(lab: Lab, name: str) -> str:

@@ -20,6 +20,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
+from quorate.lab.scenario import Scenario
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(240)]
 
@@ -40,6 +41,7 @@ def lab() -> Iterator[Lab]:
     """Three nodes with systemd, which form a cluster."""
     with with_systemd("services", 3) as made:
         made.recipe(lambda _: None).bring_up()
+        Scenario(made, print).allow_repeated_failures()  # the same nodes fail many times within minutes
         yield made
 
 

@@ -96,6 +96,7 @@ class Routed(Cluster):
 @pytest.fixture(scope="module")
 def routed() -> Iterator[Routed]:
     with namespaced("routed") as scenario:
+        scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         yield Routed(scenario)
 
 

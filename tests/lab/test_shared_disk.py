@@ -44,6 +44,7 @@ while True:
 def disk() -> Iterator[SharedDisks]:
     """Three nodes. Node 1 runs a program that writes to the disk, and node 2 can take over."""
     with namespaced("disk") as scenario:
+        scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         lab = scenario.lab
         made = SharedDisks(lab, (DISK,))
         (lab.folder / "shared/writer.py").write_text(WRITER)

@@ -163,7 +163,7 @@ def test_quarantine_ends_with_the_proposed_command(cluster: Cluster) -> None:
         solve(cluster, "node_quarantined", lambda: cluster.lab.power_on("node3", None))
         until("node3 is up", lambda: state(cluster, "node3") == "up", LIMIT_S)
     finally:
-        cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=0")
+        cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=3")
 
 
 def test_suspended_quarantine_ends_with_the_proposed_command(cluster: Cluster) -> None:
@@ -178,7 +178,7 @@ def test_suspended_quarantine_ends_with_the_proposed_command(cluster: Cluster) -
             lose(cluster, "node2")
             solve(cluster, "quarantine_suspended", firewall.close)
     finally:
-        cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=0")
+        cluster.scenario.cli(1, "cluster", "set", "quarantine_threshold=3")
 
 
 def other_release(cluster: Cluster, release: int) -> tuple[str, ...]:

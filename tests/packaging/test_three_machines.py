@@ -170,7 +170,7 @@ def test_service_moves_and_drains_as_the_tutorial_says(lab: Lab) -> None:
 
 @pytest.mark.parametrize("end", ["stop", "reboot", "power loss"])
 def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: Lab, end: str) -> None:
-    execute(lab, 1, "quorate cluster set quarantine_threshold=0")
+    execute(lab, 1, "quorate cluster set quarantine_threshold=0")  # the same nodes fail again and again
     ended = owner(lab, 1)
     other = ended % 3 + 1
     match end:

@@ -104,7 +104,7 @@ def main() -> int:
     )
     parser.add_argument("--keep", action="store_true", help="do not stop the cluster at the end")
     parser.add_argument(
-        "--profile", choices=("fast", "default"), default="fast", help="timings of heartbeats and leases"
+        "--profile", choices=("fast", "default"), default="default", help="timings of heartbeats and leases"
     )
     options = parser.parse_args()
     replace_unprintable_characters()

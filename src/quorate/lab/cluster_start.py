@@ -73,12 +73,12 @@ class Recipe:
         first, *others = self.plan.node_machines[:nodes]
         self.create(first)
         self.run(first)
-        # Nodes of a lab fail often and on purpose. These failures must not cause quarantine, or suspend failover.
-        properties = ["quarantine_threshold=0", "expulsion_limit=0"]
         if isinstance(self.backend, VirtualMachines):
             self.backend.share_profile(first)
-            properties.append("default_network_role=none")  # no heartbeats on the networks for storage and control
-        self.run_with_retries(first, "cluster", "set", *properties)
+            # no heartbeats on the networks for storage and control
+            self.run_with_retries(first, "cluster", "set", "default_network_role=none")
+        else:
+            self.run_with_retries(first, "status")
         for running, machine in enumerate(others, 1):
             if running >= FEW_NODES:
                 wait_for_processors()

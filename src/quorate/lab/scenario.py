@@ -20,7 +20,9 @@ from quorate.lab.backends import error_text
 from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import RUN_LOG
 from quorate.lab.plan import LabError, Machine
+from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
+from quorate.schema.objects import NodeList
 
 ADDRESS = "10.77.9.100"
 PORT = 8080
@@ -105,6 +107,21 @@ class Scenario:
         self.lab.recipe(self.say, PROGRAM).bring_up()
         count = self.voters
         self.until(f"{count} voters are up", lambda: self.all_vote(count), 60.0)
+
+    def forget_failures(self) -> None:
+        """Clear the counted failures of all nodes, as an operator does after a drill. Raise LabError.
+
+        A lab has the shipped defaults. So the third failure of a node within an hour would put it into quarantine.
+        """
+        nodes = decode(encode(self.ask("node", "list")), NodeList).nodes
+        if failed := [node.name for node in nodes if node.failures]:
+            self.ask("cluster", "resume-failover")
+        for name in failed:
+            self.ask("node", "clear-quarantine", name)
+
+    def allow_repeated_failures(self) -> None:
+        """Switch off quarantine and expulsion limit, for a trial that lets the same nodes fail again and again."""
+        self.ask("cluster", "set", "quarantine_threshold=0", "expulsion_limit=0")
 
     @property
     def voters(self) -> int:

@@ -47,7 +47,7 @@ class WrittenDisk:
         machines, group = self.machines, ("--group", "files")
         for number in machines.nodes:
             machines.run(number, "cat >/usr/local/lib/writer.py; sync", text=WRITER)
-        machines.quorate("cluster", "set", "quarantine_threshold=0")
+        machines.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         machines.quorate("group", "create", "files", "--set", "failover_threshold=1000")
         given = (f"device={DISK}", "file_system=ext4", "copy_rate_mib=12")
         for name, kind, needs, values in (

@@ -18,7 +18,7 @@ from real_nodes.made_labs import namespaced, on_loopback, quorate, quorate_outpu
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.scenario import PROGRAM
+from quorate.lab.scenario import PROGRAM, Scenario
 
 LIMIT_S = 60.0
 
@@ -107,9 +107,10 @@ def _with_web_server() -> Iterator[Cluster]:
 
 
 def _reset_lab(lab: Lab) -> Lab:
-    """Wait until every node votes, and delete the groups of the last file."""
+    """Wait until every node votes, and delete the groups and failures of the last file."""
     names = [machine.name for machine in lab.plan.node_machines]
     until("all nodes vote", lambda: _voters(lab) == names, LIMIT_S)
+    Scenario(lab, print).forget_failures()
     for group in json.loads(quorate_output(lab, 1, "group", "list", "--json"))["groups"]:
         quorate_output(lab, 1, "group", "destroy", group["name"], "--yes")
     return lab

@@ -187,6 +187,8 @@ class Cluster:
         store, nodes = status["store"], status["nodes"]
         assert isinstance(store, dict)
         assert isinstance(nodes, list)
+        if any(node["failures"] for node in nodes):
+            self.scenario.forget_failures()  # those of one test must not put a node into quarantine in the next one
         if len(store["voters_up"]) != len(nodes) or any(node["state"] != "up" for node in nodes):
             return False
         # After a start of all nodes, the database still lists their former incarnations as up.

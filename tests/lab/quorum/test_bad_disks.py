@@ -42,7 +42,7 @@ def lab() -> Iterator[Lab]:
         one, two, three = made.plan.node_machines
         recipe.create(one)
         recipe.run(one)
-        recipe.run_with_retries(one, "cluster", "set", "quarantine_threshold=0", "expulsion_limit=0")
+        recipe.run_with_retries(one, "status")
         for machine in (two, three):
             recipe.join(machine, recipe.token(one))
             if machine is three:

@@ -72,6 +72,7 @@ def cluster() -> Iterator[Cluster]:
         driver = Path(short, "scsi")
         environment.setenv("PYTHONPATH", str(driver), prepend=os.pathsep)
         with scsi_driver(driver) as observer, namespaced("q-disk", 2) as scenario:
+            scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
             made = Cluster(scenario, observer)
             quorate_output(made.lab, 1, "quorum", "set", "node_and_disk_majority", "--device", path(DISK), "--wait")
             made.wait_for_all_votes()

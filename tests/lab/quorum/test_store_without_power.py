@@ -52,6 +52,7 @@ def missing(lab: Lab, record: Path) -> list[str]:
 
 def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes() -> None:
     with namespaced("d-power") as scenario:
+        scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         for nodes in ((1, 2, 3), (1,), (2,), (3,)):
             check_nothing_lost(missing(scenario.lab, lose_power_during_writes(scenario.lab, *nodes)))
             until("all nodes vote", lambda: scenario.all_vote(3), LIMIT_S)

@@ -28,9 +28,7 @@ def lab() -> Iterator[Lab]:
         first, second, third = made.plan.node_machines
         recipe.create(first)
         recipe.run(first)
-        recipe.run_with_retries(
-            first, "cluster", "set", "quarantine_threshold=0", "expulsion_limit=0", "add_evict_delay_s=0"
-        )
+        recipe.run_with_retries(first, "cluster", "set", "add_evict_delay_s=0")
         recipe.join(second, recipe.token(first))
         recipe.run(second)
         recipe.share_record(first)

@@ -29,6 +29,7 @@ IMAGE_BYTES = 1 << 30
 def two() -> Iterator[Scenario]:
     """Two nodes, a quorum storage, a group that prefers node1, and a prober."""
     with namespaced("d-two", 2, quorum="directory") as scenario:
+        scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         scenario.make_group("node1")
         with probing(scenario.lab, TARGET, scenario.record_path):
             yield scenario

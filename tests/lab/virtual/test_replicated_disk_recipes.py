@@ -36,7 +36,7 @@ def machines() -> Iterator[Machines]:
     with virtual_machines(3, disks_mib=(32, 200, 16)) as made:
         made.form(2)
         made.add_witness(3)
-        made.quorate("cluster", "set", "quarantine_threshold=0")
+        made.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         yield made
 
 

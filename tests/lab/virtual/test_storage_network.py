@@ -89,7 +89,7 @@ def connect_disks(machines: Machines) -> None:
 
 def form_cluster(machines: Machines) -> None:
     machines.form(2, settings=(WATCHDOG,))
-    machines.quorate("cluster", "set", "quarantine_threshold=0")
+    machines.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
     machines.quorate("quorum", "set", "node_and_disk_majority", "--device", QUORUM, "--wait")
     machines.until_complete(voters=3)
     machines.quorate("group", "create", "files")

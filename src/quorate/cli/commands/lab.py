@@ -53,7 +53,7 @@ def lab() -> None:
 @click.option(
     "--profile",
     type=click.Choice(PROFILES),
-    help="How fast the cluster detects failed nodes. Default: fast, and wide with --vm.",
+    help="How fast the cluster detects failed nodes. Without this option: default, and wide with --vm.",
 )
 @click.option(
     "--quorum",
@@ -122,7 +122,7 @@ def up(
     if not namespaces:
         say(NOTICE)
     made: Lab | None = None
-    hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "fast")
+    hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
     if vm and namespaces:
         say("making the image and booting; this takes about a minute, and some minutes more the first time")
     try:

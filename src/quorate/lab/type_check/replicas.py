@@ -178,6 +178,7 @@ class ReplicaTrial:
             return group.state == "online" and sorted(roles) == [*["complete"] * (len(roles) - 1), "primary"]
 
         self._scenario.until("all replicas follow", all_follow, READY_LIMIT_S)
+        self._scenario.forget_failures()
 
     def _show(self) -> GroupView:
         return decode(encode(self._scenario.ask("group", "show", self._group)), GroupView)
