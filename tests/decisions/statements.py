@@ -9,6 +9,7 @@ statement is a finding, too. So a new kind of sentence needs a new entry here.
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
@@ -106,6 +107,11 @@ class Truth:
 
     def ever_failed(self, group: str, node: str) -> bool:
         return any(self.times("failed", one.name, node) for one in self.members(group))
+
+    def last_stays(self, resource: str) -> dict[str, int]:
+        """Return how often the resource has failed on each node since it last came there."""
+        nodes = (e.node for e in self.events if (e.what, e.subject) == ("failed", resource))
+        return {node: len(list(failures)) for node, failures in itertools.groupby(nodes)}
 
     def load(self, node: str) -> int:
         """Return how many other groups should be online on the node."""
@@ -265,6 +271,13 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     r"if node {N} fails, no other node can run {Gs}": _has_no_target,
     r"(\d+) failures? on {N}": lambda t, count, n: int(count) == len(t.times("failed", t.subject, n)),
+    r"(\d+) failures? during its last stay on {N}": lambda t, count, n: int(count) == t.last_stays(t.subject)[n],
+    r"had failed on every possible node, and on {N} the longest time ago": lambda t, n: (
+        all(t.ever_failed(t.group, one) for one in t.nodes()) and t.may_run(n)
+    ),
+    r"reboot node {N}: systemctl reboot": lambda t, n: any(
+        e.what == "unable_to_stop" and e.node == n for e in t.events
+    ),
     r"earlier failures on {N}": lambda t, n: t.times("failed", t.subject, n),
     # how they came there
     r" it was created{T}": lambda t, at: t.is_time(at, t.times("created", t.group)),

@@ -1,22 +1,26 @@
-"""Random faults on real nodes with four kinds of groups, while clients use all of them.
+"""Random faults on real nodes with the shipped defaults and six kinds of groups, while clients use all of them.
 
-Each round causes up to three faults that overlap, and then repairs everything. The checkers run outside the nodes: no
-group has two owners, no acknowledged row is lost, and every group serves its clients again. In the end, a restore
-of the database with replicas must have every acknowledged row, too. One seed gives the same
-faults and pauses, but the nodes can react with another timing. To repeat a run:
+Each round causes up to three faults that overlap, and then ends them. Edits and clean reboots are mixed in. The
+checkers run outside the nodes: no group has two owners, no acknowledged row is lost, and every group serves its clients
+again, with no help but the commands in the status. In the second half, the cluster has no fence device. In the end, a
+restore of the database with replicas must have every acknowledged row, too. One seed gives the same faults and pauses,
+but the nodes can react with another timing. To repeat a run:
 
-    QUORATE_TEST_SEED=7 QUORATE_TEST_FAULT_SECONDS=60 .venv/bin/python -m pytest -s tests/lab/test_random_faults.py
+    QUORATE_TEST_SEED=7 QUORATE_TEST_FAULTS=10 .venv/bin/python -m pytest -s tests/lab/test_random_faults.py
 """
 
 from __future__ import annotations
 
 import contextlib
 import itertools
+import json
 import os
 import random
+import re
 import shlex
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
@@ -24,7 +28,7 @@ from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost, check_one_owner
-from real_nodes.made_labs import node_states, quorate_output, run_long, sync_disk, voters_up, with_systemd
+from real_nodes.made_labs import node_states, quorate_output, run_long, shown, sync_disk, voters_up, with_systemd
 from real_nodes.postgresql_backups import backup_after_gaps
 from real_nodes.process_watch import ProcessWatch
 from real_nodes.under_watch import until
@@ -38,13 +42,15 @@ from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
 from quorate.lab.shared_disks import SharedDisks, path
 from quorate.lab.type_check.replicas import ReplicaTrial
+from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
+from quorate.schema.objects import ClusterStatus
 
 SEED = int(os.environ.get("QUORATE_TEST_SEED", "0"))
-SECONDS = float(os.environ.get("QUORATE_TEST_FAULT_SECONDS", "600"))
+FAULTS = int(os.environ.get("QUORATE_TEST_FAULTS", "100"))
 LIMIT_S = 120.0
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(SECONDS + 5 * LIMIT_S)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(30 * FAULTS + 5 * LIMIT_S)]
 
 NODES = ("node1", "node2", "node3")
 ROLES = ("sentinel", "service", "etcd", "host")
@@ -52,6 +58,19 @@ PAUSES_S = (0.0, 0.5, 1.0, 2.0, 4.0, 8.0)
 """The time after a fault: the next step comes before, while or after the cluster reacts."""
 OFF_S = 2.0
 """Seconds that a fenced machine stays off. If the machine is on again too early, the cluster fences it once more."""
+PERSON_S = 15.0
+"""Seconds without service after which the administrator reads the status."""
+REMEDY = re.compile(
+    r"quorate (?:node confirm-off (?P<off>node\d)|node clear-quarantine node\d|cluster resume-failover)"
+    r"|(?P<stuck>node\d): systemctl reboot"
+)
+EDITS = (
+    "resource set agent/agent-service start_timeout_ms=4{}",
+    "resource set alias/alias-address monitor_timeout_ms=2{}",
+    "resource set disk/disk-service environment=EDITED={}",
+    "resource set replicas/replicas-service settings=work_mem=1{}kB",
+    "group set unit description=edit-{}",
+)
 
 TABLE = "CREATE TABLE written (token text)"
 INSERT = (
@@ -88,6 +107,8 @@ GROUPS = (
         "--type ocf:heartbeat:nginx --set configfile=/etc/nginx/nginx.conf",
         is_main_process=lambda line: line.startswith(b"nginx: master"),
     ),
+    Group("alias", "10.77.9.105", 8081, "--type systemd:alias"),
+    Group("entry", "10.77.9.106", 8082, ""),
     Group(
         "disk",
         "10.77.9.103",
@@ -110,6 +131,18 @@ cat >/etc/systemd/system/web.service <<END
 [Service]
 ExecStart={" ".join(WEB_SERVER)} {GROUPS[0].address} {GROUPS[0].port}
 END
+cat >/etc/systemd/system/alias.service <<END
+[Service]
+ExecStart=/usr/sbin/haproxy -db -f /etc/haproxy/alias.cfg
+END
+for one in alias:8081 haproxy:8082; do cat >/etc/haproxy/${{one%:*}}.cfg <<END
+frontend hello
+  mode http
+  timeout client 5s
+  bind :${{one#*:}}
+  http-request return status 200 content-type text/plain string $HOSTNAME
+END
+done
 cat >/etc/nginx/nginx.conf <<END
 user www-data;
 pid /run/nginx.pid;
@@ -122,6 +155,7 @@ install -d -o postgres {REPOSITORY}
 mkdir -p {SHARED_POINT}/$HOSTNAME /var/log/quorate
 echo "{SHARED_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
 mount /var/log/quorate
+systemctl unmask haproxy
 systemctl daemon-reload
 """
 """The logs are in the shared folder, so that the report of a failure has the last lines before each power loss."""
@@ -147,6 +181,8 @@ class Machines:
         self.lab, self._disks = lab, SharedDisks(lab, ["disk"])
         self._alone = threading.RLock()
         self._began_s = boot_time_s()
+        self.commands = Counter[str]()
+        """How often each command of the status was run."""
         self._fenced_s = dict.fromkeys(NODES, 0.0)
         for node in NODES:
             self._disks.attach(node)
@@ -171,6 +207,32 @@ class Machines:
         with self._alone:
             self.cause(f"  the cluster fences {node}", partial(self.power_off, node))
             self._fenced_s[node] = boot_time_s()
+
+    def reboot(self, node: str) -> None:
+        """Stop the node as a reboot does, and restart its machine."""
+        if self.lab.backend.is_on(self.lab.machine(node)):
+            self.say(f"{node} reboots")
+            backends.run(self.lab.backend, self.lab.machine(node), ("systemctl", "stop", "quorate"), limit_s=LIMIT_S)
+            with self._alone:
+                if self.lab.backend.is_on(self.lab.machine(node)):
+                    sync_disk(self.lab, node)
+                    self.power_off(node)
+        self.power_on()
+
+    def follow_status(self, severity: str) -> None:
+        """Run the first command that a problem of this severity names, if what the command asserts is true."""
+        scenario = Scenario(self.lab, print)
+        for problem in decode(encode(scenario.ask("status")), ClusterStatus).problems:
+            found = REMEDY.search(problem.remedy) if problem.severity.value == severity else None
+            if found is None or (found["off"] and self.lab.backend.is_on(self.lab.machine(found["off"]))):
+                continue
+            self.say(f"  the status says: {problem.what} → {found[0]}")
+            if found["stuck"]:
+                self.reboot(found["stuck"])
+            else:
+                scenario.ask(*found[0].split()[1:], *(("--yes",) if found["off"] else ()))
+            self.commands[re.sub(r"node\d", "NODE", found[0])] += 1
+            return
 
     def power_on(self) -> None:
         """Start all machines that are off, except those whose fencing may still go on."""
@@ -201,6 +263,7 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
     lab, (node, other) = machines.lab, choose.sample(NODES, 2)
     role, group = choose.choice(ROLES), choose.choice(GROUPS).name
     move = partial(Scenario(lab, print).ask, "group", "move", group, "--to", node)
+    fail = partial(Scenario(lab, print).ask, "resource", "fail", f"{group}/{group}-address")
     faults: list[tuple[int, str, Callable[[], object]]] = [
         (4, f"{node} loses power", partial(machines.power_off, node)),
         (1, "all nodes lose power", partial(machines.power_off, *choose.sample(NODES, 3))),
@@ -216,6 +279,7 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
         (2, "the cluster networks are silent", partial(lab.silence, ("a", "b"))),
         (2, f"all links return, those of {node} last", partial(return_last, lab, node)),
         (4, f"group {group} moves to {node}", move),
+        (2, f"the address of group {group} fails", fail),
     ]
     ((_, what, act),) = choose.choices(faults, [weight for weight, _, _ in faults])
     return what, act
@@ -245,13 +309,19 @@ def commands() -> Iterator[str]:
         name, needs = group.name, f"[{group.name}-address]"
         create = f"resource create --group {name}"
         yield f"group create {name} --preferred {node}"
-        yield f"group set {name} failover_threshold=10000"  # the cluster must not give a group up
-        yield f"{create} {name}-address --type 'IP Address' --set address={group.address} --set prefix_length=24"
+        address = f"'IP Address' --set address={group.address} --set prefix_length=24"
+        if name == "alias":  # only the agent can remove this address
+            address = f"ocf:heartbeat:IPaddr2 --set ip={group.address} --set cidr_netmask=24"
+        yield f"{create} {name}-address --type {address}"
         if name == "disk":
             yield f"{create} disk-files --type 'File System' --set device={path('disk')} --set mount_point=/srv/disk"
             needs += " and [disk-files]"
         programs = f"--set program_folder={programs_of(VERSION)}" if name == "replicas" else ""
-        yield f"{create} {name}-service {group.service} {programs} --depends-on '{needs}'"
+        if group.service:
+            yield f"{create} {name}-service {group.service} {programs} --depends-on '{needs}'"
+        else:
+            yield "add proxy --unit haproxy --copies all"
+            yield f"group set {name} needs_copy_of=proxy"
         yield f"group start {name} --wait"
 
 
@@ -286,27 +356,49 @@ def check_rows(lab: Lab, group: Group) -> int:
     return len(acknowledged)
 
 
-def check_recovery(machines: Machines) -> None:
-    """Wait until all nodes vote and all groups serve their clients, and check their data."""
-    lab, since_ms = machines.lab, boot_time_s() * 1000
+def check_service(machines: Machines, *, has_all_machines: bool = True) -> None:
+    """Wait until a client reaches every group. Only an error in the status may bring help."""
+    lab, since_s = machines.lab, boot_time_s()
 
     def is_served(group: Group) -> bool:
-        return all(probe.ok and probe.sent_ms > since_ms for probe in outages.read(record(lab, group))[-5:])
+        last = [json.loads(line) for line in record(lab, group).read_bytes().rsplit(b"\n", 6)[1:-1]]
+        return len(last) == 5 and all(outages.Probe(**one).ok and one["sent_ms"] > 1000 * since_s for one in last)
 
-    def is_whole() -> bool:
-        machines.power_on()  # a fencing that began during the faults can end after them
-        with contextlib.suppress(LabError):
-            return all(map(is_served, GROUPS)) and len(voters_up(lab)) == 3 and {*node_states(lab).values()} == {"up"}
+    def are_all_served() -> bool:
+        if has_all_machines:
+            machines.power_on()  # a fencing that began during the faults can end after them
+        if all(map(is_served, GROUPS)):
+            return True
+        if boot_time_s() > since_s + PERSON_S:
+            with contextlib.suppress(LabError):  # no node has the cluster database yet
+                machines.follow_status("error")
         return False
 
     try:
-        until("all nodes vote, and all groups serve their clients", is_whole, LIMIT_S)
+        until("all groups serve their clients", are_all_served, LIMIT_S)
     except AssertionError:
         scenario = Scenario(lab, print)
-        print(scenario.ask("status"))
+        print(scenario.ask("status")["problems"])
         for group in itertools.filterfalse(is_served, GROUPS):
             print(scenario.ask("explain", "group", group.name))
         raise
+
+
+def check_recovery(machines: Machines) -> None:
+    """Wait until all groups serve their clients, then until all nodes vote, and check the data."""
+    lab = machines.lab
+
+    def is_whole() -> bool:
+        machines.power_on()
+        with contextlib.suppress(LabError):
+            states = {*node_states(lab).values()}
+            if "in_quarantine" in states:
+                machines.follow_status("warning")
+            return states == {"up"} and len(voters_up(lab)) == 3
+        return False
+
+    check_service(machines)
+    until("all nodes are up and vote", is_whole, LIMIT_S)
     rows = {group.name: check_rows(lab, group) for group in GROUPS if group.is_database}
     machines.say(f"all groups are served; acknowledged rows: {rows}")
 
@@ -339,22 +431,45 @@ def check_restore(lab: Lab, group: Group, backup: str) -> None:
     check_rows(lab, group)
 
 
+def run_rounds(machines: Machines, choose: random.Random, faults: int) -> None:
+    while faults:
+        if choose.random() < 0.3:
+            edit = choose.choice(EDITS).format(choose.randint(1000, 9999))
+            machines.say(edit)
+            Scenario(machines.lab, print).ask(*edit.split())
+        if choose.random() < 0.15:
+            machines.reboot(choose.choice(NODES))
+            check_recovery(machines)
+        drawn = [draw_fault(choose, machines) for _ in range(min(faults, choose.choice((1, 1, 2, 3))))]
+        stays_off = len(drawn) == 1 and drawn[0][0].endswith("loses power")
+        if stays_off:  # a database whose only replica in sync is off must wait for it
+            until("all replicas follow", partial(has_replicas_in_sync, machines.lab), LIMIT_S)
+        for fault in drawn:
+            machines.cause(*fault)
+            time.sleep(choose.choice(PAUSES_S))
+        faults -= len(drawn)
+        if stays_off:
+            check_service(machines, has_all_machines=False)
+        machines.repair()
+        check_recovery(machines)
+
+
+def has_replicas_in_sync(lab: Lab) -> bool:
+    replicas = shown(lab, "group", "show", "replicas").get("replication", {}).get("replicas", ())
+    return sorted(one["role"] for one in replicas) == ["complete", "complete", "primary"]
+
+
 def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: Machines) -> None:
-    print(f"QUORATE_TEST_SEED={SEED} QUORATE_TEST_FAULT_SECONDS={SECONDS:g}")
+    print(f"QUORATE_TEST_SEED={SEED} QUORATE_TEST_FAULTS={FAULTS}")
     choose = random.Random(SEED)
     with contextlib.ExitStack() as stack:
         for group in GROUPS:
             stack.enter_context(watched(machines.lab, group))
         check_recovery(machines)
         backup = run_long(machines.lab, "postgresql", "backup", "replicas").split()[2]
-        end_s, count = boot_time_s() + SECONDS, 0
-        while boot_time_s() < end_s:
-            for _ in range(choose.randint(1, 3)):
-                count += 1
-                machines.cause(*draw_fault(choose, machines))
-                time.sleep(choose.choice(PAUSES_S))
-            machines.repair()
-            check_recovery(machines)
-        machines.say(f"{count} faults")
+        run_rounds(machines, choose, FAULTS // 2)
+        quorate_output(machines.lab, 1, "fence", "delete", "switch")
+        run_rounds(machines, choose, FAULTS - FAULTS // 2)
+        machines.say(f"{FAULTS} faults; commands of the status: {dict(machines.commands)}")
         ReplicaTrial(Scenario(machines.lab, print), "replicas", choose).wait_for_replicas()
     check_restore(machines.lab, GROUPS[-1], backup)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_silences
+from simulator.recovery.episodes import run_episodes
 from simulator.run import run
 from simulator.stories.stories import STORIES, Story
 
@@ -42,6 +43,9 @@ FROM_SILENCES = {
 }
 """The same for the rules that random silences and random changes of the lease show."""
 
+FROM_EPISODES = {BrokenRule.HEARD_MEANS_WORKING: 0, BrokenRule.WAIT_WITHOUT_EXIT: 32}
+"""The same for the rules without which groups stay down."""
+
 FROM_STORIES = tuple((story, rule) for story in STORIES for rule in story.catches)
 
 
@@ -56,6 +60,16 @@ def test_checkers_notice_a_broken_rule_with_random_seeds(rule: BrokenRule) -> No
     pytest.fail(f"{rule.description}: not caught by {SEEDS} seeds")
 
 
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("rule", FROM_EPISODES, ids=lambda rule: rule.name)
+def test_checker_of_promise_6_notices_a_broken_rule_with_random_seeds(rule: BrokenRule) -> None:
+    results = (run_episodes(seed, broken_rule=rule) for seed in (FROM_EPISODES[rule], *range(4 * SEEDS)))
+    caught = next((result for result in results if result.problem), None)
+    assert caught is not None
+    print(f"{rule.description}: caught by seed {caught.seed}: {caught.problem}")
+    assert not run_episodes(caught.seed).problem
+
+
 @pytest.mark.parametrize(("story", "rule"), FROM_STORIES, ids=lambda value: value.name)
 def test_checkers_notice_a_broken_rule_in_its_story(story: Story, rule: BrokenRule) -> None:
     problem = story.run(broken_rule=rule).problem
@@ -64,6 +78,6 @@ def test_checkers_notice_a_broken_rule_in_its_story(story: Story, rule: BrokenRu
 
 
 def test_every_rule_can_be_broken_and_every_broken_rule_has_a_test() -> None:
-    caught = {*FROM_SEEDS, *FROM_SILENCES, *(rule for _, rule in FROM_STORIES)}
+    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *(rule for _, rule in FROM_STORIES)}
     assert caught == set(BrokenRule)
     assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 18))

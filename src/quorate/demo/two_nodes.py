@@ -128,3 +128,4 @@ class TwoNodes(WebServerDemo):
     def wait_until_all_vote(self) -> None:
         """Wait until both nodes and the quorum resource vote."""
         self.scenario.until("both nodes and the quorum resource are up", lambda: self.scenario.all_vote(3), 60.0)
+        self.scenario.forget_failures()

@@ -56,8 +56,14 @@ async def test_confirm_off_is_refused_while_another_node_hears_the_suspected_nod
     await suspect(world)
     assert await refused(world, off(heard=frozenset({3}))) == {"node_is_heard"}
     await world.put((keys.fact(2, "paths"), PathsFact(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
-    assert await refused(world, off()) == {"node_is_heard"}
+    assert await refused(world, off(heard=frozenset({2}))) == {"node_is_heard"}
     await world.put((keys.fact(2, "paths"), PathsFact(node=2, incarnation="2.a", heard={"n1": (1,)})))
+    assert (await run(world, off(heard=frozenset({2})))).changed
+
+
+async def test_confirm_off_does_not_believe_a_node_that_was_lost_at_the_same_time(world: NodeInMemory) -> None:
+    await suspect(world)
+    await world.put((keys.fact(2, "paths"), PathsFact(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
     assert (await run(world, off())).changed
 
 

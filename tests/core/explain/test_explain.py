@@ -84,14 +84,14 @@ def test_group_explains_the_loss_of_its_owner_before_and_after_the_failover() ->
 
 def test_failed_group_explains_the_error_and_that_the_failover_limit_is_reached() -> None:
     cluster = web(failover_threshold=1)
-    cluster.assigned(1, failovers=(900.0,))
+    cluster.assigned(1, failovers=(990.0,))
     cluster.fact(states="failed", gives_up=Reason(code="resource_failed_for_good", subject="addr", detail="exit 1"))
     assert cluster.decide() is None, "the coordinator leaves it"
     found = explained(cluster)
     assert found.why_not_running == (
         "resource addr has failed",
         "resource site has failed, waiting for resource addr",
-        "it does not move again: it has failed over once within 6 h, and its limit is 1",
+        "it tries the next node in 20 s: it has failed over once within 6 h, and its limit is 1",
     )
     assert "fix the error of resource addr, then run: quorate group start g" in found.what_would_help
 

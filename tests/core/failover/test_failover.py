@@ -8,8 +8,10 @@ from in_memory.small_views import Cluster
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.membership import JoinRequest
 from quorate.model.records import Change, Position
+from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Move, Reason
 
 FAILED = Reason(code="resource_failed_for_good", subject="r")
@@ -130,9 +132,25 @@ def test_stop_report_for_an_older_assignment_does_not_complete_a_move() -> None:
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FO-08", "FO-20")
-def test_failovers_of_a_group_stop_at_the_threshold_until_the_period_is_over() -> None:
-    cluster = owned(1, nodes=2)
+def without_late_retries(cluster: Cluster) -> Cluster:
+    for own, known in list(cluster.view.resources.items()):
+        cluster.put(keys.SPEC_RESOURCE + own, replace(known.record, retry_period_on_failure_ms=NEVER_MS))
+    return cluster
+
+
+def test_pauses_between_failovers_beyond_the_limit_double_up_to_ten_minutes() -> None:
+    cluster, at_s = owned(1, nodes=2), 100.0
+    for pause_s in (0, 30, 60, 120, 240, 480, 600, 600):
+        cluster.fact(states="failed", gives_up=FAILED)
+        at_s += pause_s
+        assert not pause_s or cluster.decide(wall_s=at_s - 1) is None
+        assert cluster.carry_out(wall_s=at_s).phase == "stop"
+        cluster.fact(states="offline", stopped=True)
+        assert cluster.carry_out(wall_s=at_s).phase == "run"
+
+
+def test_failovers_without_late_retries_stop_at_the_threshold_for_the_period() -> None:
+    cluster = without_late_retries(owned(1, nodes=2))
     cluster.fact(gives_up=FAILED)
     assert cluster.carry_out(wall_s=100.0).to == 2
     cluster.fact(states="offline", stopped=True)
@@ -142,10 +160,9 @@ def test_failovers_of_a_group_stop_at_the_threshold_until_the_period_is_over() -
     assert cluster.decide(wall_s=100.0 + 6 * 3600 + 1) is not None
 
 
-@pytest.mark.conformance("FO-08")
 @pytest.mark.parametrize("threshold", [1, 4], ids=["below the default", "above the default"])
 def test_group_fails_over_as_often_as_its_own_threshold_and_period_allow(threshold: int) -> None:
-    cluster = owned(1, nodes=3, failover_threshold=threshold, failover_period_h=2)
+    cluster = without_late_retries(owned(1, nodes=3, failover_threshold=threshold, failover_period_h=2))
     for _ in range(threshold):
         cluster.fact(states="failed", gives_up=FAILED)
         assert cluster.carry_out(wall_s=100.0).phase == "stop"

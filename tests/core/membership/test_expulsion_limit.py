@@ -8,7 +8,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.fencing.targets import targets
 from quorate.core.membership.expulsion_limit import allowance, left
-from quorate.core.membership.quarantine import failure_count_transaction
+from quorate.core.membership.quarantine import CommonOutage, failure_count_transaction
 from quorate.model import keys
 from quorate.model.fencing import FenceDevice
 from quorate.model.membership import Attestation, JoinRequest, MemberRecord, NodeFailures, Proof, SuspicionRecord
@@ -36,7 +36,7 @@ def lose(cluster: Cluster, node: int, proof: Proof = "lease_over") -> None:
 
 def count(cluster: Cluster, wall_s: float) -> None:
     """Write the records of a coordinator, as a new coordinator would find them."""
-    _, writes = failure_count_transaction(cluster.view, wall_s)
+    _, writes = failure_count_transaction(cluster.view, wall_s, CommonOutage())
     for write in writes:
         number = int(write.key.removeprefix(keys.NODE_FAILURES))
         known = cluster.view.node_failures.get(number)

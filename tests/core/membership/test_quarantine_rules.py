@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as some
 from in_memory.small_views import Cluster
 
-from quorate.core.membership.admission_rules import barred, refusal
+from quorate.core.membership.admission_rules import barred, is_needed, refusal
 from quorate.core.membership.quarantine import (
+    CommonOutage,
     failure_count_transaction,
     failures_of,
-    is_needed,
     is_uncounted,
     quarantine,
 )
@@ -44,7 +44,7 @@ def end(cluster: Cluster, node: int, life: str, proof: Proof = "lease_over") -> 
 
 def count(cluster: Cluster, wall_s: float) -> int:
     """Count failures as the coordinator does at that time. Return how many records it writes."""
-    guards, writes = failure_count_transaction(cluster.view, wall_s)
+    guards, writes = failure_count_transaction(cluster.view, wall_s, CommonOutage())
     for write in writes:
         cluster.put(write.key, decode(write.value, NodeFailures))
     assert bool(guards) == bool(writes)
@@ -93,7 +93,7 @@ def test_node_is_not_quarantined_if_its_failures_are_further_apart() -> None:
 def test_failure_of_a_node_is_counted_only_once() -> None:
     cluster = made()
     end(cluster, 3, "a")
-    guards, _ = failure_count_transaction(cluster.view, 5.0)
+    guards, _ = failure_count_transaction(cluster.view, 5.0, CommonOutage())
     assert Unchanged(keys.member(3), cluster.view.authority.members[3].revision) in guards
     assert keys.COORDINATOR in {guard.key for guard in guards}
     assert count(cluster, 5.0) == 1
@@ -142,7 +142,7 @@ def test_quarantined_node_is_admitted_if_the_quorum_needs_it() -> None:
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
     assert barred(cluster.view, 3.0) == {3}
     end(cluster, 2, "x", proof="released")
-    assert is_needed(cluster.view, 3)
+    assert is_needed(cluster.view, 3, 0.0)
     assert barred(cluster.view, 3.0) == frozenset()
 
 

@@ -151,7 +151,8 @@ class SimCluster:
             )
             writes.append(Put(keys.SPEC_QUORUM, encode(quorum)))
         limit = self.checker.expulsion_limit = self.options.expulsion_limit
-        writes.append(Put(keys.SPEC_CLUSTER, encode(replace(SHIPPED, expulsion_limit=limit))))
+        cluster = replace(SHIPPED, expulsion_limit=limit, cluster_group_wait_delay_s=self.options.group_wait_delay_s)
+        writes.append(Put(keys.SPEC_CLUSTER, encode(cluster)))
         for network in self.options.networks:
             writes.append(Put(keys.SPEC_NETWORK + network, encode(NetworkSpec(id=network, name=network, prefixes=()))))
         for n in self.nodes:

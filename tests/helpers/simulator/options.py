@@ -151,6 +151,8 @@ class Options(LocalValue):
     """What a resource host does if a resource does not stop."""
     expulsion_limit: int = SHIPPED.expulsion_limit
     """How many nodes may be declared down before failover is suspended; 0 means no limit."""
+    group_wait_delay_s: int = SHIPPED.cluster_group_wait_delay_s
+    """How long a group waits for its preferred node after a cold start."""
     watchdog_s: float = 0.0
     """The time-out in seconds of each node's watchdog; 0.0 if the nodes have no watchdogs."""
     can_suspend: bool = True

@@ -81,6 +81,7 @@ def machines() -> Iterator[Machines]:
         for node in (1, 2):
             made.run(node, LOGIN)
         made.form(2, settings=(WATCHDOG,))
+        made.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         made.quorate("quorum", "set", "node_and_disk_majority", "--device", QUORUM, "--wait")
         made.until_complete(voters=3)
         yield made

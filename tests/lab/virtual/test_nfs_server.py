@@ -40,6 +40,7 @@ def machines() -> Iterator[Machines]:
         for node in (1, 2):
             made.run(node, CLIENT)
         made.form(2, settings=(WATCHDOG,))
+        made.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         made.until("the new server gives locks", lambda: "Y" in made.run(3, "cat /proc/fs/lockd/nlm_end_grace"))
         made.quorate("quorum", "set", "node_and_disk_majority", "--directory", "/mnt/quorum", "--wait")
         made.until_complete(voters=3)

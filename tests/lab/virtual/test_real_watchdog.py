@@ -24,6 +24,7 @@ STATE = "cat /sys/class/watchdog/watchdog0/state"
 def machines() -> Iterator[Machines]:
     with virtual_machines(3) as made:
         made.form(2, settings=(WATCHDOG, f"watchdog_timeout_s = {TIMEOUT_S}"))
+        made.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         made.add_witness(3)
         yield made
 

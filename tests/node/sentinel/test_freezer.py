@@ -126,11 +126,11 @@ def test_thaw_by_somebody_else_ends_the_suspension(node: Node) -> None:
     assert (node.group / "cgroup.kill").read_text() == "1"
 
 
-def test_nothing_is_frozen_if_only_its_type_can_undo_a_change(node: Node) -> None:
+def test_suspension_does_not_settle_while_an_agent_has_not_stopped(node: Node) -> None:
     node.holdings.add(OtherHolding("route"), "shared", "route")
-    with pytest.raises(CannotSuspend, match="only the type of resource route"):
-        node.suspend()
-    assert not node.is_frozen
+    node.suspend()
+    assert node.is_frozen
+    assert not any(node.check() for _ in range(3))
 
 
 def test_nothing_counts_as_frozen_if_the_resource_hosts_may_have_begun_to_end_it(node: Node) -> None:

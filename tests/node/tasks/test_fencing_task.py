@@ -26,7 +26,7 @@ from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecor
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Put
 from quorate.model.secret import fence_binding
-from quorate.node.tasks.fencing import FencingTask
+from quorate.node.tasks.fencing import ENDING_GRACE_S, FencingTask
 from quorate.ports.fencing import AgentAnswer
 
 KEYS = new_key()
@@ -239,3 +239,11 @@ async def test_a_machine_that_has_just_booted_is_not_switched_off(sign: str) -> 
             await made.put((keys.join(3), JoinRequest(node=3, incarnation="3.b")))
         await made.run(50)
         assert made.agents.calls == []
+
+
+@pytest.mark.parametrize(("part_of_grace", "is_on"), [(0.9, True), (1.2, False)])
+async def test_node_that_is_stopping_its_agents_is_fenced_only_later(part_of_grace: float, *, is_on: bool) -> None:
+    world = World((device("pdu"),), heard=(Heard(Peer(3, "3.a"), 1, up=False, acting=False, silent=False),))
+    await world.begin()
+    await world.run(round(part_of_grace * ENDING_GRACE_S / TICK_S))
+    assert world.agents.plugs["7"] is is_on

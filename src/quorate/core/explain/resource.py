@@ -249,12 +249,14 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
 def _failures(view: ClusterView, resource: ResourceSpec, told: str) -> list[str]:
     """Return the failures of the resource that each node has recorded. `told` is an error that was named already."""
     sentences: list[str] = []
+    now = view.assignments.get(resource.group)
+    stay = " during its last stay" if now is not None and len(now.record.failovers) >= len(view.nodes) else ""
     for node, report in view.reports_about(resource.group):
         state = report.resources.get(resource.id)
         if state is None or not (state.failures or state.last_failure):
             continue
         is_counted = state.failures and report.clear_failures == view.intent(resource.group).clear_failures
-        count = counted(state.failures, "failure") if is_counted else "earlier failures"
+        count = counted(state.failures, "failure") + stay if is_counted else "earlier failures"
         error = ", with the same error" if state.last_failure == told else f", last error: {state.last_failure}"
         sentences.append(f"{count} on {node_name(view, node)}{error if state.last_failure else ''}")
         told = state.last_failure or told

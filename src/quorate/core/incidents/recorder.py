@@ -16,7 +16,9 @@ from collections.abc import Iterable
 from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
+from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.group_run.restart_policy import RECOVERED_S
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s, stopped_for_s
 from quorate.core.incidents.open_incident import OpenIncident
@@ -302,7 +304,7 @@ class IncidentRecorder:
         began_s, _, _ = self._failing.setdefault(group, (now_s, *failing))
         if fact.gives_up is None or not wants_online(view.intent(group)):
             return
-        if any(one.retries and one.state in FAILED_STATES for one in _critical_facts(view, group, fact)):
+        if _is_late_retry(view, assigned.record, fact):
             del self._failing[group]
             return  # a late retry has failed, which belongs to an earlier incident
         owner = assigned.record.owner
@@ -394,6 +396,14 @@ def _failing(view: ClusterView, group: str, fact: GroupFact) -> tuple[str, str] 
         if one is not None and one.restarts and one.state == "starting":
             return view.resource_name(resource), one.last_failure
     return None
+
+
+def _is_late_retry(view: ClusterView, now: Assignment, fact: GroupFact) -> bool:
+    """Return True if the group has failed in a late retry, or soon after a failover beyond its limit."""
+    limit = failover_limit(view, view.groups[now.group].record)
+    is_beyond = now.cause == "resource_failed" and len(counted_failovers(view, now)) > limit
+    failed = (one for one in _critical_facts(view, now.group, fact) if one.state in FAILED_STATES)
+    return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + RECOVERED_S) for one in failed)
 
 
 def _critical_facts(view: ClusterView, group: str, fact: GroupFact) -> list[ResourceFact]:

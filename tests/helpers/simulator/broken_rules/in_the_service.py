@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from quorate.core.authority import purposes
 from quorate.core.authority.admission import Admissions
@@ -279,3 +279,20 @@ class WaitsForOwnLease(Suspicions):
         super()._advance(
             suspicion, Known(replace(known.record, lease_ms=0), known.revision), context, takeover=takeover
         )
+
+
+class TakesHeardForWorking(Patience):
+    """Never suspects a node that sends heartbeats, although its lease is over for good."""
+
+    @override
+    def _revoked(self, context: StepContext) -> Iterator[Peer]:
+        return iter(())
+
+
+class ForgetsWaitingGroups(ServiceDecisions):
+    """Decides about a group that waits only when a record changes, and not when its time has come."""
+
+    @override
+    def step(self, now: float) -> None:
+        super().step(now)
+        self._coordinator.next_check_s = None

@@ -71,6 +71,14 @@ class BrokenRule(Enum):
         "5: a suspicion is recorded while the node is still acknowledged",
         Parts(suspicions=service.RecordsSuspicionTooEarly),
     )
+    HEARD_MEANS_WORKING = (
+        "5: a node that does not finish ending its resources is never suspected",
+        Parts(patience=service.TakesHeardForWorking),
+    )
+    WAIT_WITHOUT_EXIT = (
+        "13: after a cold start, a group waits for its node without a timeout",
+        Parts(service=service.ForgetsWaitingGroups),
+    )
     FIRST_CONTACT_REPLACES = (
         "5: an old first heartbeat that is sent again replaces the living sender for good",
         Parts(sessions=sentinel.FirstContactReplaces),

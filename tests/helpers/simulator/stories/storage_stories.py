@@ -222,7 +222,7 @@ STORAGE_STORIES: tuple[StorageStory, ...] = (
     ),
     StorageStory(
         "both nodes lose power, and the one with older data starts first",
-        replace(BASE, seed=33),
+        replace(BASE, seed=33, group_wait_delay_s=0),  # the story is shorter than the wait for the other node
         older_data_starts_first,
     ),
     StorageStory("the storage fails, and works again", replace(BASE, seed=34, nothing_ends=True), storage_away),
@@ -241,7 +241,7 @@ STORAGE_STORIES: tuple[StorageStory, ...] = (
     ),
     StorageStory(
         "nodes that were down take the storage from those that are up",
-        replace(BASE, seed=36, nodes=4),
+        replace(BASE, seed=36, nodes=4, group_wait_delay_s=0),  # the story is shorter than the wait for the other side
         nodes_that_left_take_the_storage,
         uncounted=True,
     ),
