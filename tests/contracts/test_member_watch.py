@@ -157,3 +157,23 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
             assert [await is_asked() for _ in range(3)] == [True, True, False], "the others learn the new position"
             context.report = dataclasses.replace(REPORT, silent=(Peer(3, "3.a"),))
             assert await is_asked()
+
+
+@pytest.mark.parametrize("new_line", ["", "no space left on device"])
+async def test_log_from_before_the_start_of_the_node_explains_no_failure(
+    world: NodeInMemory, tmp_path: Path, new_line: str
+) -> None:
+    nobody, clock = "http://127.0.0.1:1", [0.0]
+    async with EtcdClient([nobody]) as etcd_client:
+        context = GivenContext(world.view, world.store, etcd_client=etcd_client, root=tmp_path)
+        context.urls, context.processes = {1: nobody}, {"etcd": os.getpid()}
+        context.file_paths.log.mkdir(parents=True)
+        (context.file_paths.log / "etcd.log").write_text("failed to read: unexpected EOF\n")
+        age = MemberAge(context, no_copy, listed)
+        watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: False, lambda: clock[0])
+        await watch.check()
+        (context.file_paths.log / "etcd.log").write_text(f"failed to read: unexpected EOF\n{new_line}")
+        clock[0] += 60.0
+        await watch.check()
+    assert await remedy(world, "store_member_fails")
+    assert world.view.store_members[1].record.detail == new_line

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -169,3 +170,28 @@ def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_
         until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")))
         assert all(map(can_run, kept))
         scenario.cli(1, "group", "move", "g", "--to", "node2", "--wait")
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(300)
+def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_lease(cluster: Cluster) -> None:
+    def used() -> set[str]:
+        routes = (cluster.execute(node, "ip", "route", "show", "root", "100.64.0.0/10") for node in NODES)
+        return set(re.findall(r"dev net-(\w+)", " ".join(routes)))
+
+    def heartbeats_missed() -> int:
+        return int(re.findall(r"packets (\d+)", cluster.execute("node1", "nft", "list table inet count"))[0]) // 2
+
+    with with_setting(cluster, "lease_ms", "60000", ""):  # S is 120 heartbeats
+        until("the leases are long", lambda: min(left_s(cluster)) > 59)
+        until("all nodes have chosen the same network", lambda: used() == {"a"})
+        cluster.lab.silence(["a"])
+        rule = 'iifname "net-b" udp dport 7401 counter'
+        cluster.execute(
+            "node1", "nft", f"table inet count {{ chain in {{ type filter hook input priority 0; {rule}; }}; }}"
+        )
+        try:
+            until("all routes have moved", lambda: used() == {"b"})
+            assert heartbeats_missed() < 30
+        finally:
+            cluster.execute("node1", "nft", "delete table inet count")

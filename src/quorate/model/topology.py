@@ -69,6 +69,8 @@ class AdapterFact(Value, frozen=True, kw_only=True):
     has_link: bool = True
     """True if the card is up and has a carrier."""
     addresses: tuple[str, ...] = ()
+    strict_source_check: bool = False
+    """True if the card has a strict reverse path filter (rp_filter = 1)."""
 
 
 class AdaptersFact(Value, frozen=True, kw_only=True):

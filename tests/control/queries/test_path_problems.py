@@ -10,7 +10,7 @@ from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model import keys
 from quorate.model.membership import JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.topology import NetworkSpec, PathsFact
+from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec, PathsFact
 
 
 def cluster(
@@ -162,3 +162,13 @@ def test_no_blocked_port_is_reported_for_a_failed_node_that_still_counts_as_up()
     made.put(keys.member(3), MemberRecord(node=3, state="up", incarnation="3.a", suspicion=suspicion))
     made.view.authority.expulsions_left = 0
     assert problem_texts(made) == []
+
+
+def test_status_names_rp_filter_if_a_node_has_several_cluster_networks() -> None:
+    made = cluster("2 1")
+    card = AdapterFact(name="eth0", addresses=("10.77.1.2/24",), strict_source_check=True)
+    made.put(keys.fact(2, "adapters"), AdaptersFact(node=2, incarnation="2.a", adapters=(card,)))
+    assert problem_texts(made) == []
+    made.put(keys.SPEC_NETWORK + "second", NetworkSpec(id="second", name="b", prefixes=("10.77.2.0/24",)))
+    made.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2", addresses={"a": "10.77.1.2", "b": "10.77.2.2"}))
+    assert problem_texts(made) == ["rp_filter is 1 on node n2, so a change of the network can stall the database"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.messages import Heartbeat, Peer
-from quorate.core.authority.timings import Pace
+from quorate.core.authority.timings import Pace, in_force
 from quorate.core.network.liveness import PeerMonitor
 
 S = 0.6
@@ -37,6 +37,13 @@ def test_network_is_not_lost_after_one_lost_heartbeat() -> None:
 
 def test_network_is_lost_if_two_heartbeats_came_only_over_another_network() -> None:
     assert heard("ab", "ab", "b", "b").alive_networks(2, 0.61) == ("b",)
+
+
+def test_long_lease_does_not_delay_the_change_to_another_network() -> None:
+    links = heard("ab", "ab", "b", "b", "b")
+    links.set_intervals(Paces(in_force("default", round(1000 * BEAT), lease_ms=35_000).pace))
+    assert links.alive_networks(2, BEAT + S) == ("b",)
+    assert links.alive_networks(2, 5.0) == ("b",), "the last network counts until the node is suspected"
 
 
 def test_network_is_not_lost_because_of_heartbeats_in_quick_succession() -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.timings import DEFAULT
+from quorate.core.authority.timings import DEFAULT, in_force
 from quorate.core.network.paths import LARGE_EVERY, LARGE_MISSED_LIMIT, PathState, PeerPaths, best_networks_first
 from quorate.core.network.routes import BETTER_AFTER_S, RouteChoice
 
@@ -29,6 +29,28 @@ def test_preferred_network_is_used_again_after_it_carried_large_packets_for_a_ti
     choice.moved(2, "b")
     assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0) == ()
     assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0 + BETTER_AFTER_S)[0] == "a"
+
+
+def test_both_nodes_of_a_pair_settle_on_the_same_one_of_equal_networks() -> None:
+    """With rp_filter=1, each would drop the packets of the other for as long as their choices differ."""
+    settled = set()
+    for heard in (("a", "b", "c"), ("c", "b", "a")):
+        choice = RouteChoice()
+        for now, working in ((0.0, heard[:1]), (0.1, heard), (0.2 + BETTER_AFTER_S, heard)):
+            for network in choice.candidates(2, heard, working, working, now)[:1]:
+                choice.moved(2, network)
+        settled.add(choice.chosen[2])
+    assert len(settled) == 1
+
+
+def test_silent_path_is_checked_as_soon_with_a_long_lease() -> None:
+    found = PeerPaths(Paces(in_force("default", lease_ms=35_000).pace))
+    found.learn({2: ("a",)}, 0.0)
+    found.heard(2, "a", 1, 1, 1.0)
+    assert [found.is_any_late(1.0 + silent_s) for silent_s in (DEFAULT.heartbeat_s, DEFAULT.suspicion_s)] == [
+        False,
+        True,
+    ]
 
 
 def paths() -> PeerPaths:

@@ -225,6 +225,15 @@ def links_and_addresses() -> tuple[list[Link], list[InterfaceAddress]] | None:
         return None
 
 
+def has_strict_source_check(interface: str) -> bool:
+    """Return True if rp_filter is 1. The kernel uses the higher one of the values for `all` and for the interface."""
+    values = [0]
+    for name in ("all", interface):
+        with contextlib.suppress(OSError, ValueError):
+            values.append(int(Path(f"/proc/sys/net/ipv4/conf/{name}/rp_filter").read_text()))
+    return max(values) == 1
+
+
 def _address_body(address: InterfaceAddress) -> bytes:
     is_6 = ":" in address.address
     family, flags = (socket.AF_INET6, _NO_DUPLICATE_DETECTION) if is_6 else (socket.AF_INET, 0)

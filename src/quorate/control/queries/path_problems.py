@@ -17,13 +17,14 @@ from quorate.core.network.blocked_heartbeats import (
     is_blocked_from_joining,
     possibly_down,
 )
+from quorate.core.network.network_state import adapter_of
 from quorate.core.reasons import node_name, node_title
 from quorate.model.problems import Problem, error, warning
 
 
 def path_problems(view: ClusterView) -> list[Problem]:
     """Return the problems of the paths between the nodes that are up."""
-    return [*_blocked_heartbeat_problems(view), *_large_packets(view), *duplicate_nodes(view)]
+    return [*_blocked_heartbeat_problems(view), *_large_packets(view), *_strict_filters(view), *duplicate_nodes(view)]
 
 
 def joining_problem(view: ClusterView, node: int) -> Problem | None:
@@ -85,6 +86,18 @@ def _large_packets(view: ClusterView) -> list[Problem]:
             name, nodes = network.record.name, _between(view, pairs, len(up))
             found.append(warning("network_loses_large_packets", where=f"network.{name}", network=name, nodes=nodes))
     return found
+
+
+def _strict_filters(view: ClusterView) -> list[Problem]:
+    """Return one warning for all nodes that have several cluster networks, and a strict reverse path filter."""
+    networks = [known.record for known in view.networks.values() if known.record.carries_heartbeats]
+    strict = []
+    for node, known in sorted(view.nodes.items()):
+        own = known.record.addresses
+        cards = [adapter_of(view, node, network, own[network.name]) for network in networks if network.name in own]
+        if len(cards) > 1 and any(card and card.strict_source_check for card in cards):
+            strict.append(node)
+    return [warning("strict_source_check", where="cluster", nodes=_names(view, strict))] if strict else []
 
 
 def _between(view: ClusterView, pairs: set[Pair], up: int) -> str:

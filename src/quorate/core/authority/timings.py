@@ -51,6 +51,14 @@ class Pace:
     heartbeat_s: float
     suspicion_s: float
 
+    @property
+    def path_late_s(self) -> float:
+        """min(S / 2, 2.5 x heartbeat): after this silence, connections leave a path if another path works.
+
+        A long lease lengthens S, so that a node is suspected later. That is no reason to stay on a dead network.
+        """
+        return min(self.suspicion_s / 2, 2.5 * self.heartbeat_s)
+
     def mildest(self, other: Pace) -> Pace:
         """Return the shorter interval and the longer suspicion time of two paces.
 

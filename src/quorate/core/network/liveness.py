@@ -149,12 +149,12 @@ class PeerMonitor:
         if not latest_heartbeats:
             return ()
         peer_heartbeat = max(latest_heartbeats, key=lambda one: one.at)
-        limit_s = self._paces.of(node).suspicion_s
+        pace = self._paces.of(node)
         newest = max(serial for _, serial in peer_heartbeat.by_network.values())
         fresh = {
             network: at
             for network, (at, serial) in peer_heartbeat.by_network.items()
             if now - max(at, peer_heartbeat.excused_until)
-            < (limit_s if newest - serial < MISSED_LIMIT else limit_s / 2)
+            < (pace.suspicion_s if newest - serial < MISSED_LIMIT else pace.path_late_s)
         }
         return tuple(sorted(fresh, key=lambda network: -fresh[network]))

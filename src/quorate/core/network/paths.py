@@ -178,9 +178,9 @@ class PeerPaths:
             path.received_at = now
 
     def is_any_late(self, now: float) -> bool:
-        """Return True if a path is not lost yet, but has been silent for half of the suspicion time."""
+        """Return True if a path is not lost yet, but has been silent for so long that its routes may have to move."""
         return any(
-            not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).suspicion_s / 2
+            not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_late_s
             for node, _, path in self._expected()
         )
 

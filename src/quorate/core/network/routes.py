@@ -1,7 +1,9 @@
 """Choose the network over which the connections of the database reach each peer (design §3).
 
-A route uses the working network with the lowest metric. A route does not change to an equal network while its own
-network works. A route returns to a better network only after the better network has worked for some time. So an
+A route uses the working network with the lowest metric. Among equal networks, it uses the first by name. So both nodes
+of a pair choose the same one, as a strict reverse path filter and a stateful firewall demand.
+
+A route returns to a better network only after the better network has worked for some time. So an
 unstable network does not move the route again and again. A network that loses large packets is used only if no other
 network works, because connections would hang on it although heartbeats pass.
 """
@@ -30,8 +32,8 @@ class RouteChoice:
     ) -> tuple[str, ...]:
         """Return the networks to which the route to `node` should move, the best first; empty if it should stay.
 
-        `networks` are the networks of the peer. `working` are the networks that deliver the peer's heartbeats, the most
-        recent first. `whole` are the working networks that carry large packets, too.
+        `networks` are the networks of the peer. `working` are the networks that deliver the peer's heartbeats.
+        `whole` are the working networks that carry large packets, too.
         """
         present = self.chosen.get(node)
         if present not in networks:
@@ -39,8 +41,7 @@ class RouteChoice:
         usable = [network for network in whole or working if network in networks]
         if present is not None and not usable:
             return ()
-        # with equal metrics, the network with the most recent heartbeat comes first
-        ranked = sorted(usable, key=lambda network: self.metrics.get(network, 0))
+        ranked = sorted(usable, key=lambda network: (self.metrics.get(network, 0), network))
         if present in usable and not self._is_better(node, ranked[0], present, now):
             return ()
         return tuple(dict.fromkeys(network for network in (*ranked, *networks) if network != present))
@@ -52,7 +53,7 @@ class RouteChoice:
 
     def _is_better(self, node: int, best: str, present: str | None, now: float) -> bool:
         """Return True if `best` has been better than the present network for some time."""
-        if present is None or self.metrics.get(best, 0) >= self.metrics.get(present, 0):
+        if best == present:
             self._better_since.pop(node, None)
             return False
         network, since = self._better_since.get(node, ("", 0.0))

@@ -201,6 +201,13 @@ PROBLEMS: Final[Messages] = {
         cause="The notes about an incident are stored in the cluster database.",
         remedy="write a shorter note, or several notes",
     ),
+    "strict_source_check": Message(
+        "rp_filter is 1 on {nodes}, so a change of the network can stall the database",
+        cause="After a fault, two nodes can use different networks for some seconds. A strict reverse path filter "
+        "drops their packets in this time.",
+        remedy="on {nodes}: sysctl -w net.ipv4.conf.all.rp_filter=2; write the setting into a file in /etc/sysctl.d, "
+        "too",
+    ),
     "too_many_notes": Message(
         "incident {incident} has {most} notes already",
         cause="The notes about an incident are stored in the cluster database, and the size of a record is limited.",

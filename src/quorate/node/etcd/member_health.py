@@ -90,6 +90,9 @@ class MemberHealthTask:
         self._compare_at = self._began_s + COMPARE_SOON_S
         self._differs = ""
         self._disagrees = ""
+        self._log = context.file_paths.log / "etcd.log"
+        self._old_log_bytes: int | None = None
+        """The size of the log at the first check, or when the member last worked. Earlier lines explain no failure."""
 
     async def run(self) -> None:
         """Check this node's database member every `CHECK_INTERVAL_S`."""
@@ -107,6 +110,8 @@ class MemberHealthTask:
         """
         endpoint = self._context.own_member_url()
         await self._ports.check()
+        if self._old_log_bytes is None:
+            self._old_log_bytes = await in_thread(_size, self._log)
         if not endpoint and (own := self._context.own_spec()).vote_pending:
             await self._check_learner(endpoint := own.client_url)
         elif not endpoint:
@@ -210,6 +215,7 @@ class MemberHealthTask:
     async def _measure(self, endpoint: str) -> None:
         if self._now() >= self._measure_at:
             self._measure_at = self._now() + MEASURE_INTERVAL_S
+            self._old_log_bytes = await in_thread(_size, self._log)
             found = durations(await self._etcd_client.page(endpoint, "/metrics"))
             if found is not None:
                 self._health.measured(*found)
@@ -224,7 +230,7 @@ class MemberHealthTask:
         elif known is not None and known.record.fails and fails and not known.record.port:
             detail = known.record.detail  # keep the first text, because the last line of the log changes
         else:
-            detail = line_with_cause(await in_thread(_tail, self._context.file_paths.log / "etcd.log")) if fails else ""
+            detail = line_with_cause(await in_thread(_tail, self._log, self._old_log_bytes or 0)) if fails else ""
             detail = self._differs or detail
         fact = MemberFact(
             node=self._node,
@@ -284,12 +290,19 @@ def _age_s(pid: int, now: float) -> float:
         return 0.0
 
 
-def _tail(path: Path) -> list[str]:
-    """Return the last lines of a log. Return nothing if the log cannot be read."""
+def _size(path: Path) -> int:
+    try:
+        return path.stat().st_size
+    except OSError:
+        return 0
+
+
+def _tail(path: Path, old_bytes: int) -> list[str]:
+    """Return the last lines of a log after its first `old_bytes`. Return nothing if the log cannot be read."""
     try:
         with path.open("rb") as file:
-            file.seek(0, os.SEEK_END)
-            file.seek(max(0, file.tell() - TAIL_BYTES))
+            size = file.seek(0, os.SEEK_END)
+            file.seek(max(old_bytes if old_bytes <= size else 0, size - TAIL_BYTES))  # a shorter log was rotated
             return file.read().decode(errors="replace").splitlines()
     except OSError:
         return []

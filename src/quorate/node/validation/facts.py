@@ -18,7 +18,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, links_and_addresses
+from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_source_check, links_and_addresses
 from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.process.first_process import PERL
 from quorate.model.base import replace
@@ -174,15 +174,6 @@ async def _address(neighbours: Neighbours, link: Link, one: InterfaceAddress) ->
         prefix_length=one.prefix_length,
         interface=link.name,
         mtu=link.mtu or 1500,
-        strict_source_check=":" not in one.address and _source_check(link.name) == 1,
+        strict_source_check=":" not in one.address and has_strict_source_check(link.name),
         used_by=used_by or "",
     )
-
-
-def _source_check(interface: str) -> int:
-    """Return the value of rp_filter that the kernel uses: the higher one of `all` and the interface."""
-    values = [0]
-    for name in ("all", interface):
-        with contextlib.suppress(OSError, ValueError):
-            values.append(int(Path(f"/proc/sys/net/ipv4/conf/{name}/rp_filter").read_text()))
-    return max(values)
