@@ -97,6 +97,7 @@ nav:
       - explanation/design.md
       - explanation/quorum.md
       - explanation/authority.md
+      - explanation/recovery.md
       - explanation/light-witness.md
       - explanation/threats.md
       - decisions/README.md

@@ -86,3 +86,31 @@ def test_nobody_suspects_the_node_whose_port_returns_last_during_a_long_lease() 
     site.wait(3.0)
     assert site.whole()
     assert site.records().authority.members[3].record.at_s < 4.0
+
+
+def test_group_that_requires_a_proof_is_not_given_to_a_node_that_has_not_returned() -> None:
+    """It would wait there until a person confirms that this node is off, although it never ran there."""
+    site = running(required_proof="fenced", group_wait_delay_s=0)  # the wait for preferred nodes is not the subject
+    absent = next(number for number in site.nodes if number not in site.checker.acting)
+    others = [number for number in site.nodes if number != absent]
+    groups = {group for number in others for group in site.nodes[number].host.running_groups()}
+    for group in sorted(groups):
+        spec = site.records().groups[group].record
+        site.put(keys.SPEC_GROUP + group, replace(spec, preferred_owners=(absent,), auto_failback_type=0))
+    for node in site.nodes.values():
+        node.power_off()
+    for number in others:
+        site.nodes[number].power_on()
+    site.wait(12.0)
+    assert groups.isdisjoint(site.offline_groups())
+
+
+def test_status_names_the_reboot_of_an_owner_that_keeps_its_lease_and_starts_nothing() -> None:
+    site = running(groups=1)
+    deaf = next(number for number in (2, 3) if number not in site.checker.acting)
+    inject(site, Fault(site.now, "cut_store", (deaf,), 600.0))
+    inject(site, Fault(site.now, "move_group", (deaf,)))
+    site.wait(1.0)
+    site.skip(40.0)
+    (error,) = (one for one in status(site, 1).problems if one.code == "group_not_online")
+    assert f"reboot node{deaf}: systemctl reboot" in error.remedy

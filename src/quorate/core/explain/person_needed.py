@@ -7,16 +7,23 @@ from __future__ import annotations
 
 import math
 import shlex
+from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.remedies import end_of_maintenance
+from quorate.core.explain.remedies import end_of_maintenance, steps_to_accept_group
 from quorate.core.explain.replica_remedies import steps_to_first_data, steps_without_replicas
 from quorate.core.failover.first_data import waits_for_first_data
-from quorate.core.failover.limit import failover_pause_s
+from quorate.core.failover.limit import failover_pause_s, reason_to_leave
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.placement.choose import place
+from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import node_name
+from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import Assignment, GroupSpec
+
+NO_REPORT_S: Final = 20.0
+"""An owner that works reports on a new assignment much sooner than after so many seconds."""
+CLOSED_BY_ADMINISTRATOR: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
 def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
@@ -30,6 +37,14 @@ def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> lis
         return steps_without_replicas(view, group, now)
     if now.phase == "hold" and any(reason.code in BY_SETTING for reason in now.reasons):
         return [f"start it: quorate group start {name}"]
+    if view.owner_is_up(now) and view.fact(now) is None and wall_s - now.at_s >= NO_REPORT_S:
+        owner = with_kind(node_name(view, now.owner))
+        return [f"{owner} does not react; see quorate status there, or reboot {owner}: systemctl reboot"]
+    if now.phase == "hold" or not view.owner_is_up(now) or reason_to_leave(view.fact(now), view.intent(group.id)):
+        placement = place(view, group, "failover", without=frozenset({now.owner}))
+        closed = [why for why in placement.against if why.code in CLOSED_BY_ADMINISTRATOR]
+        if placement.best is None and closed:
+            return steps_to_accept_group(PlacementState(view, wall_s), group, closed[:1])
     if now.phase != "run" or not view.owner_is_up(now):
         return []
     if (why := waits_for_first_data(view, now)) is not None:

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, run_assignment
 from quorate.core.failover.on_hold import without_room
+from quorate.core.fencing.required_proof import required_level
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
+from quorate.core.network.discovery import timings_of
 from quorate.core.placement.choose import choose, objection
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
@@ -51,11 +54,28 @@ def after_loss(
         node, reason = best.node, best.reason
     else:
         return without_room(placement_state, group, now, "node_lost", (lost,), decision_time)
+    if runs and _may_be_lost_too(placement_state, group, now, node, decision_time):
+        return DecisionResult(waits=(Reason(code="target_silent", node=node),), next_check_s=decision_time.wall_s + 0.2)
     reasons = (lost, *((refusal,) if refusal is not None else ()), reason, *against)
     made = run_assignment(
         view, now, node, "node_lost", reasons, decision_time, phase="hold" if refusal is not None else "run"
     )
     return assignment_result(made, now.owner, node, finishes_move=intent.move)
+
+
+def _may_be_lost_too(
+    placement_state: PlacementState, group: GroupSpec, now: Assignment, node: int, time: DecisionTime
+) -> bool:
+    """Return True if the group should wait until `node` is heard or declared down.
+
+    A group that is given to a dead node needs its proof for that node, too, and so perhaps a person.
+    """
+    view = placement_state.view
+    owner = view.authority.members.get(now.owner)
+    if node not in view.unheard_nodes or owner is None or required_level(view, group.id) == "lease":
+        return False
+    longest_s = LONGEST_PAUSE_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
+    return time.wall_s < time.as_past(owner.record.at_s) + longest_s
 
 
 def _proof(placement_state: PlacementState, node: int) -> str:

@@ -1,4 +1,4 @@
-"""Find the nodes whose heartbeats say more than their member records. Only the status uses this, and no decision.
+"""Find the nodes whose heartbeats say more than their member records. No proof depends on this module.
 
 A member record says *up* until a coordinator has declared the node down. After a power loss of all nodes, or at the
 expulsion limit, that takes a while, and the node's last report still calls its groups online.
@@ -47,3 +47,11 @@ def ending_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]
         if known and peer_of(known.record) == one.peer and known.record.proof == "lease_over":
             found.add(one.peer.node)
     return frozenset(found)
+
+
+def unheard_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
+    """Return the other nodes whose recorded incarnation is up, but sends no heartbeats to `node`."""
+    heard = {one.peer for one in report.heard if not one.silent}
+    return frozenset(other for other, known in view.authority.up().items() if peer_of(known.record) not in heard) - {
+        node
+    }

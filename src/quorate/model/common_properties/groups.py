@@ -25,7 +25,7 @@ GROUP_PROPERTIES: Final = (
     settable("auto_failback_type", "AutoFailbackType",
         "failback to a better preferred owner", 0, 1, named={0: "never", 1: "automatic"}),
     settable("failover_threshold", "FailoverThreshold",
-        "failovers allowed within failover_period_h; automatic: number of nodes minus 1", 0, NEVER_MS,
+        "failovers without a pause within failover_period_h; 0: none at all; automatic: nodes minus 1", 0, NEVER_MS,
         named={NEVER_MS: "automatic"}),
     settable("failover_period_h", "FailoverPeriod", "period in which failovers are counted", 0, 1193, "h"),
     settable("priority", "Priority",

@@ -494,6 +494,10 @@ REASONS: Final[Messages] = {
         "the global group set {subject:SET} must be ready first",
         cause="All groups outside a global group set wait for that set, at most for `group_dependency_timeout_s`.",
     ),
+    "target_silent": Message(
+        "{node} would get the group, but is silent",
+        cause="The group waits some seconds, until this node is heard again or is declared down.",
+    ),
     "waits_for_node": Message(
         "{node} was in the cluster before the cluster went down, and may come back soon",
         cause="The cluster formed a moment ago. The group waits for its best owner, at most for "

@@ -19,6 +19,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.alerts import START_HOLD_S, AlertWatch
 from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.cluster_view import ClusterView
+from quorate.core.fencing.watchdog_proof import timeout_of
 from quorate.model.alerts import Alert
 from quorate.schema.groups import MoveRequest
 from quorate.schema.nodes import ConfirmOffRequest
@@ -97,7 +98,8 @@ class RecoveryChecker:
         if known is None:
             return False
         owner = nodes[known.record.owner]
-        lacks_proof = spec.required_proof != "lease" and not site.options.watchdog_s
+        has_watchdog = timeout_of(view, known.record.owner, known.record.incarnation) > 0
+        lacks_proof = spec.required_proof != "lease" and not has_watchdog
         is_lost = not owner.powered or bool(owner.host.leftovers)
         return (
             group in owner.host.leftovers

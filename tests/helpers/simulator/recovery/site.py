@@ -97,7 +97,7 @@ class Site(SimCluster):
         node, loop = self.nodes[number], self.daemons().get(number)
         if loop is not None:
             self.trace(number, "shuts down")
-            self.put(f"{keys.INTENT_NODE}{number}", replace(loop.view.node_intent(number), stopping=True))
+            self.put(f"{keys.INTENT_NODE}{number}", replace(self.records().node_intent(number), stopping=True))
             self.wait(SHUTDOWN_STEP_S, lambda: not node.host.running_groups())
             loop.take_all_offline()
             node.service.step()
