@@ -154,7 +154,7 @@ class ClusterView:
         decision uses them. The owner of this view sets them from the heartbeats."""
         self.lapsed_nodes: frozenset[int] = frozenset()
         """The suspended nodes, and the other nodes that have no lease although their records say up."""
-        self.unheard_nodes: frozenset[int] = frozenset()
+        self.silent_nodes: frozenset[int] = frozenset()
         """The other nodes that are recorded as up, and are not heard in this incarnation. No proof depends on them."""
         self.ending_nodes: frozenset[int] = frozenset()
         """The nodes that have lost their lease, and do not finish ending their resources."""

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.membership.outdated_records import ending_nodes, nodes_without_lease, unheard_nodes
+from quorate.core.network.outdated_records import ending_nodes, nodes_without_lease, silent_nodes
 from quorate.core.placement.replicas import has_replica
 
 
@@ -32,7 +32,7 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
         groups.update(group for group in owned if group in view.groups and not obstacle(view, group))
     view.suspended_nodes = others if report.suspended is None else others | {node}
     view.lapsed_nodes = view.suspended_nodes | nodes_without_lease(view, node, report)
-    view.unheard_nodes = unheard_nodes(view, node, report)
+    view.silent_nodes = silent_nodes(view, node, report)
     view.ending_nodes = ending_nodes(view, node, report)
     view.suspended_groups = frozenset(groups)
 

@@ -68,11 +68,11 @@ def _may_be_lost_too(
 ) -> bool:
     """Return True if the group should wait until `node` is heard or declared down.
 
-    A group that is given to a dead node needs its proof for that node, too, and so perhaps a person.
+    A group that is given to a lost node needs its proof for that node, too, and so perhaps a person.
     """
     view = placement_state.view
     owner = view.authority.members.get(now.owner)
-    if node not in view.unheard_nodes or owner is None or required_level(view, group.id) == "lease":
+    if node not in view.silent_nodes or owner is None or required_level(view, group.id) == "lease":
         return False
     longest_s = LONGEST_PAUSE_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
     return time.wall_s < time.as_past(owner.record.at_s) + longest_s

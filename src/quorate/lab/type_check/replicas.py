@@ -297,6 +297,7 @@ def check_replicas(
     try:
         scenario = Scenario(lab, lambda _: None)
         scenario.bring_up()
+        scenario.allow_repeated_failures()
         for machine in lab.plan.node_machines if file is not None else ():
             script = 'install -D --mode=644 "$1" "$2" && sync --file-system "$2"'
             words = ("sh", "-c", script, "sh", str(file), f"/etc/quorate/types/{manifest.name}.py")

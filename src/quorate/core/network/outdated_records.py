@@ -49,7 +49,7 @@ def ending_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]
     return frozenset(found)
 
 
-def unheard_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
+def silent_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
     """Return the other nodes whose recorded incarnation is up, but sends no heartbeats to `node`."""
     heard = {one.peer for one in report.heard if not one.silent}
     return frozenset(other for other, known in view.authority.up().items() if peer_of(known.record) not in heard) - {
