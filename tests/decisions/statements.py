@@ -372,6 +372,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
         not any(map(t.is_up, each("".join(ns))))
     ),
     r"quorate node confirm-off {N}": lambda t, n: t.last(n, LIVES) == "lost",
+    r"try another node: quorate group move {G} --to {N}": lambda t, g, n: replace(t, group=g).may_run(n),
     r"quorate node resume {N}": lambda t, n: t.asked(n) in {"paused", "drained"},
     r"quorate node maintenance {N} --off": lambda t, n: t.times("maintained", n),
     r"quorate what-if node-loss {N}": lambda t, n: t.is_up(n),
