@@ -13,6 +13,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")
 ADDRESS, LINK = "10.77.9.131", "/run/agent-link"
+LOG = "/var/log/quorate/agent-stop.log"
 SYMLINK = ("heartbeat:symlink", f"link={LINK}", "target=/etc/hostname")
 IPADDR2 = ("heartbeat:IPaddr2", f"ip={ADDRESS}", "cidr_netmask=24")
 OTHER_SYMLINK = ("heartbeat:symlink", f"link={LINK}-2", "target=/etc/hostname")
@@ -51,7 +52,12 @@ def test_agents_on_every_node_run_again_after_an_outage_of_all_networks(three_ma
         under_watch(cluster),
     ):
         assert [holders(cluster, one) for one in changes] == [[node] for node in NODES]
-        cluster.lab.silence()
+        cluster.execute("node1", "ip", "link", "set", "net-client", "down")  # IPaddr2 then skips its stop
+        try:
+            cluster.lab.silence()
+            until("the node notices that", lambda: bool(holders(cluster, f"grep -qs 'still on this node' {LOG}")))
+        finally:
+            cluster.execute("node1", "ip", "link", "set", "net-client", "up")
         until("each agent has undone its change", lambda: not any(holders(cluster, one) for one in changes))
         cluster.lab.heal()
         until("each agent runs again", lambda: all(holders(cluster, one) for one in changes))
@@ -71,7 +77,6 @@ def test_failing_stop_holds_only_its_own_group_and_the_status_names_the_reboot(t
         cluster.lab.heal()
         cluster.until_answering(*cluster.others(node))
         until("the status names the node", lambda: "node_cannot_stop_resources" in problems(cluster))
-        print(cluster.scenario.cli("node1", "status"), cluster.scenario.cli(node, "explain", "group", f"on-{node}"))
         assert problems(cluster)["node_cannot_stop_resources"].endswith(f"reboot {node}: systemctl reboot")
         cluster.until_coordinator_decides_again(*cluster.others(node))
         assert holders(cluster, f"test -L {kept}/link") == [node]

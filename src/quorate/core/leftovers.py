@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
@@ -10,6 +11,16 @@ from quorate.core.group_run.resource_maintenance import maintained
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
+
+DISK_TYPES: Final = frozenset({"file_system", "lvm_volume_group", "replicated_disk"})
+
+
+def may_use_disk(view: ClusterView, group: str) -> bool:
+    """Return True if the group has a disk or file system, or is tied to other groups in a cluster that has one."""
+    spec = known.record if (known := view.groups.get(group)) is not None else None
+    is_tied = spec is None or spec.needs_copy_of or spec.depends_on or spec.affinity_class_names
+    near = view.resources_of.values() if is_tied else (view.resources_of.get(group, {}),)
+    return any(one.type in DISK_TYPES for members in near for one in members.values())
 
 
 def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:

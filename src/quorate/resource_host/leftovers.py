@@ -47,7 +47,7 @@ class Leftovers:
         spec = note.spec if note is not None else command.spec
         try:
             if note is not None and command.may_stop:
-                await self._stop(note, "stop if found")
+                await self._stop(note)
             elif spec is not None:
                 return channel.ControlAnswer(command.request_id, await self._ask(spec, "probe"))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
@@ -55,9 +55,9 @@ class Leftovers:
                 return channel.ControlAnswer(command.request_id, problem=readable(problem))
         return channel.ControlAnswer(command.request_id, "")
 
-    async def _stop(self, note: StartNote, action: AgentAction) -> None:
+    async def _stop(self, note: StartNote) -> None:
         resource_id = note.spec.resource_id
-        if found := await self._ask(note.spec, action):
+        if found := await self._ask(note.spec, "stop if found"):
             words = f"it was left over on this node, and is stopped now: {found}"
             self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
         await self._holdings.release(resource_id, OtherHolding(resource_id))
@@ -82,6 +82,7 @@ class Leftovers:
                         await self._ask(spec, "undo")
                 except Exception as problem:  # noqa: BLE001 - a type may raise anything
                     failures.append(f"resource {spec.group}/{spec.name} does not stop: {readable(problem)}")
+                    return  # its next stop may need the resources that were started before it
 
         async with asyncio.TaskGroup() as tasks:
             for group, specs in groups.items():
@@ -96,7 +97,7 @@ class Leftovers:
     async def _stop_at_last(self, note: StartNote) -> None:
         while True:
             try:
-                await self._stop(note, "undo")
+                await self._stop(note)
                 break
             except Exception as problem:  # noqa: BLE001 - a type may raise anything
                 self._show(note, channel.ReportedState.UNABLE_TO_STOP, readable(problem))

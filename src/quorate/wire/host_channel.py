@@ -160,6 +160,8 @@ class Open(_Message, frozen=True, tag="open"):
     """Name of this node."""
     replicas: dict[str, str] = {}
     """The fabric address of each possible owner of a replicated resource, by the name of the node."""
+    may_use_disk: bool = True
+    """False if the resource uses no disk or file system that the node takes away when its lease ends."""
 
 
 class Promotion(msgspec.Struct, frozen=True):

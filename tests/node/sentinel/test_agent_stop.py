@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from real_nodes.under_watch import until
 
+from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.node.sentinel.holdings import Holdings
@@ -41,11 +42,13 @@ class Node:
         self.holdings = Holdings(self.paths.holdings, "boot", self.agents)
         self.holdings.add(OtherHolding("r"), "shared", "r")
 
-    def start(self, type_name: str, stop: str, timeout_ms: int = 60_000) -> None:
+    def start(self, type_name: str, stop: str, timeout_ms: int = 60_000, *, may_use_disk: bool = False) -> None:
         (self.folder / "change").touch()
         (self.folder / "stop").write_text(stop)
-        spec = Open("r", type_name, "link", properties={"at": str(self.folder), "stop_timeout_ms": timeout_ms})
-        StartNotes(self.paths.start_notes, self.paths.hosts, "shared").write(spec, 1, changes_more=True)
+        spec = Open("r", type_name, "link", {"at": str(self.folder)}, may_use_disk=may_use_disk)
+        notes = StartNotes(self.paths.start_notes, self.paths.hosts, "shared")
+        notes.write(spec, 1, changes_more=True)
+        notes.update(replace(spec, properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})
 
     def has_ended(self) -> bool:
         if (handle := self.holdings.end(OtherHolding("r"))) >= 0:
@@ -105,3 +108,11 @@ def test_stop_that_fails_hangs_or_lies_is_no_proof(
     node.start(type_name, stop, timeout_ms)
     assert not node.attempt()
     assert cause in node.log
+
+
+@pytest.mark.root
+def test_stop_is_no_proof_if_the_agent_may_have_lost_its_files_with_a_disk(tmp_path: Path, type_name: str) -> None:
+    node = Node(tmp_path)
+    node.start(type_name, "rm change", may_use_disk=True)
+    assert not node.attempt()
+    assert "a disk of its group" in node.log

@@ -49,6 +49,7 @@ class RelatedNames(LocalValue):
     is_alternative: bool = False
     node_number: int = 0
     replicas: Mapping[str, str] = {}
+    may_use_disk: bool = True
 
 
 NO_RELATED_NAMES: Final = RelatedNames()
@@ -346,4 +347,5 @@ def open_message(
         node=related_names.node,
         is_alternative=related_names.is_alternative,
         replicas=dict(related_names.replicas),
+        may_use_disk=related_names.may_use_disk,
     )

@@ -10,9 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 
 from quorate.core.group_run import Respecify
+from quorate.core.leftovers import may_use_disk
 from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
 from quorate.model import keys
+from quorate.model.resources.agents import is_agent
 from quorate.model.resources.copies import copy_id, copy_node, stored_id
 from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
@@ -53,6 +55,7 @@ class HostNotices:
             in alternatives({own: one.depends_on for own, one in view.resources_of.get(spec.group, {}).items()}),
             node_number=self._decisions.node,
             replicas={owner.name: owner.fabric_address for owner in owners},
+            may_use_disk=not is_agent(spec.type) or may_use_disk(view, spec.group),
         )
 
     def node_name(self, node: int) -> str:

@@ -52,12 +52,16 @@ class StartNotes:
         make_folder(self._folder, 0o700)
         _write(self._folder / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
 
-    def renew_secrets(self, spec: Open) -> None:
-        """Take the secrets that were encrypted with a new key, because `stop` may need them. Raises OSError."""
-        if spec.secrets and (note := self.read(spec.resource_id)) is not None:
-            old = note.spec.secrets
-            same = {name: one for name, one in spec.secrets.items() if name in old and old[name].set_by == one.set_by}
-            _write(self._mark(spec.resource_id), replace(note, spec=replace(note.spec, secrets={**old, **same})))
+    def update(self, spec: Open, at_once: set[str]) -> None:
+        """Take what `stop` needs: the properties in `at_once`, and secrets with a new key. Raises OSError."""
+        if (note := self.read(spec.resource_id)) is None:
+            return
+        old = note.spec.secrets
+        same = {name: one for name, one in spec.secrets.items() if name in old and old[name].set_by == one.set_by}
+        properties = {name: value for name, value in note.spec.properties.items() if name not in at_once}
+        properties |= {name: value for name, value in spec.properties.items() if name in at_once}
+        started = replace(note.spec, properties=properties, secrets={**old, **same})
+        _write(self._mark(spec.resource_id), replace(note, spec=started))
 
     def delete(self, resource_id: str) -> None:
         """Note that a resource has stopped. If the note cannot be deleted, the agent is only asked once more."""

@@ -212,9 +212,10 @@ class Instance:
             self._notice_task = start_task(
                 self._notify_type(self._notice_task, new_notices), f"tell {self.resource_id}"
             )
-        if self._has_start_note and spec.secrets != self.spec.secrets:
-            with contextlib.suppress(OSError):  # a stop without the secret fails, and says so
-                self._resource_host.start_notes.renew_secrets(spec)
+        at_once = {one.name for one in self.kind.manifest.properties if one.takes_effect is TakesEffect.AT_ONCE}
+        if self._has_start_note and spec != self.spec:
+            with contextlib.suppress(OSError):  # a stop with outdated values fails, and says so
+                self._resource_host.start_notes.update(spec, at_once)
         self.spec = spec
         self._name_replicas()
         self._calls.limit(spec.deadlock_timeout_ms)
@@ -223,7 +224,6 @@ class Instance:
             self.properties, self.secrets = properties, spec.secrets
         else:
             self._waiting_properties = properties, spec.secrets
-            at_once = {one.name for one in self.kind.manifest.properties if one.takes_effect is TakesEffect.AT_ONCE}
             self.properties = {name: (properties if name in at_once else self.properties)[name] for name in properties}
             self.secrets = {name: secret for name, secret in self.secrets.items() if name not in at_once} | {
                 name: secret for name, secret in spec.secrets.items() if name in at_once
@@ -291,7 +291,8 @@ class Instance:
         """Return what `probe` of the type finds, and end it if `action` says so. Raises what the type raises."""
         try:
             if action == "undo":
-                await self._calls.call("stop", cast("OcfAgent", self._type).undo)
+                undo = partial(cast("OcfAgent", self._type).undo, may_use_disk=self.spec.may_use_disk)
+                await self._calls.call("stop", undo)
                 return ""
             found = await self._calls.call("probe", self._type.probe)
             if action == "stop if found":

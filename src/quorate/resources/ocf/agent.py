@@ -98,6 +98,15 @@ The kernel ends these in time. Other agents can also use addresses, mounts or co
 Therefore their groups start elsewhere only after proof that the lost node is off.
 """
 
+ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
+"""The parameter with the address that an agent adds. If its interface is down, IPaddr2 reports a stop that it skips."""
+ADDRESS_CHECK_MS: Final = 5_000
+NEED_NO_DISK: Final = frozenset({*ADDRESS_PARAMETERS, "heartbeat:MailTo", "heartbeat:Route", "heartbeat:symlink"})
+"""The agents whose `stop` works without the files of their group, by a reading of their code (resource-agents 4.12).
+
+Others can take a missing file for a stopped service: without its XML file, VirtualDomain leaves the machine running.
+"""
+
 
 class OcfAgent(SandboxedService):
     """A resource that an OCF agent manages. Each agent has its own subclass, because each agent is a type."""
@@ -126,15 +135,24 @@ class OcfAgent(SandboxedService):
         if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
             require("stop", await self._call("stop"))
 
-    async def undo(self) -> None:
+    async def undo(self, *, may_use_disk: bool) -> None:
         """Call `stop` for a service whose processes were killed. Raises ResourceProblem unless it has stopped.
 
         `monitor` cannot replace this call: it may see only that the process is gone, while an address is still there.
+        `may_use_disk` is True if files of the service may have gone with a disk of its group.
         """
         await self._open_sandbox()
         require("stop", await self._call("stop"))
         if (await self._probe()).exit_code in RUNS:
             raise ResourceFailed("the agent still finds the service, although stop has succeeded")
+        name = f"{self.provider}:{self.agent}"
+        if may_use_disk and name not in NEED_NO_DISK:
+            raise ResourceFailed("its stop proves nothing, because a disk of its group was taken away before")
+        if address := self.context.properties.get(ADDRESS_PARAMETERS.get(name, "")):
+            words = ("/bin/sh", "-c", 'ip -oneline address show to "$0"', str(address))
+            found = await self._run(words, await self._environment("stop", 0, is_probe=False), ADDRESS_CHECK_MS)
+            if found.exit_code != 0 or any(line.split()[1:2] != ["lo"] for line in found.output.splitlines()):
+                raise ResourceFailed(f"the address {address} is still on this node, although stop has succeeded")
 
     async def _probe(self) -> CallEnd:
         if self._sandbox is None:
