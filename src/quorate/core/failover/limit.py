@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.group_run.restart_policy import retry_pause_s
+from quorate.core.group_run.restart_policy import FIRST_RETRY_S, retry_pause_s
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, Reason, wants_online
 
@@ -58,10 +58,10 @@ def next_failover_s(view: ClusterView, group: GroupSpec, now: Assignment, time: 
 def failover_pause_s(view: ClusterView, group: GroupSpec, before: int = PAUSES_KEPT) -> float:
     """Return the pause after `before` failovers beyond the limit, in seconds. The default gives the longest pause.
 
-    The pause is infinite if a critical resource allows no late retries.
+    The pause is infinite if a critical resource allows no late retries. Quick retries never make a group flap.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (
         math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_pause_s(one, before) for one in critical
     )
-    return max(pauses_s, default=math.inf)
+    return max([FIRST_RETRY_S, *pauses_s])
