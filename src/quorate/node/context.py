@@ -128,6 +128,11 @@ class NodeContext:
         """The quorum configuration. If the database was not read yet, this node's copy of it is used."""
         return self.view.quorum_spec if self.replica_updated_at else self.replica.quorum
 
+    @property
+    def known_epoch(self) -> int:
+        """An epoch on the newest timeline that this node knows, also before it has read the database."""
+        return max(self.view.authority.epoch, self.replica.epoch)
+
     def quiet_networks(self) -> tuple[str, ...]:
         """Return the names of the networks on which the nodes send no heartbeats."""
         view = self.view

@@ -260,9 +260,8 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
     assert remedy(2).startswith("open TCP ports 7402 and 7403 between the nodes: heartbeats arrive from a majority")
     stopped = remedy_for_silence(report(2, idle=2), nodes, nodes[0])
     assert stopped == (
-        "the database of n2 does not run, or has no majority. See the cause there: quorate status. "
-        "If it shows no cause, open TCP ports 7402 and 7403 between the nodes. "
-        "No heartbeats arrive from n3. Start them, or repair the network to them"
+        "this node waits for n3, because the database of n2 does not run, or has no majority. "
+        "Start it, or repair the network to it"
     )
     assert "the database of n1 does not run" in remedy_for_silence(report(2), nodes, nodes[0], runs=False)
     assert "open TCP" in remedy_for_silence(report(2, 3), nodes, nodes[0], runs=False)

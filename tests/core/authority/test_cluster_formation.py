@@ -7,6 +7,7 @@ import pytest
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.cluster_formation import Formation
+from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.authority.step_context import Answered, CommitRequest, StepContext, Unknown
 from quorate.core.authority.timings import FAST
@@ -192,3 +193,12 @@ def test_node_forms_the_cluster_only_if_an_unseen_coordinator_record_is_absent()
     (commit,) = world.step(FAST.suspicion_s)
     assert commit.purpose == purposes.Form()
     assert Absent(keys.member(2)) in commit.guards
+
+
+def test_forced_node_forms_only_after_a_returned_coordinator_has_given_up() -> None:
+    world = World(up=())
+    world.write(keys.COORDINATOR, CoordinatorRecord(node=2, epoch=forced_epoch(3, 5000.0)))
+    world.heard = (Heard(Peer(2, "2.a"), 4, up=True, acting=True, silent=False),)
+    assert not world.step(1.0) + world.step(1.0)
+    world.heard = (world.heard[0]._replace(acting=False),)
+    assert world.step(1.0) + world.step(1.0)

@@ -88,6 +88,7 @@ class MemberSettings(LocalValue):
     """
     max_txn_ops: int = MAX_TXN_OPS
     quota_bytes: int = QUOTA_BYTES
+    snapshot_count: int = SNAPSHOT_COUNT
 
     def __post_init__(self) -> None:
         if self.election_ms < 5 * self.heartbeat_ms:
@@ -122,7 +123,7 @@ def argv(settings: MemberSettings, binary: Path, version: str) -> list[str]:
         # A member that returns after a network failure must not replace a leader that all other members hear.
         "pre-vote": "true",
         "strict-reconfig-check": "true",
-        "snapshot-count": str(SNAPSHOT_COUNT),
+        "snapshot-count": str(settings.snapshot_count),
         "backend-batch-interval": f"{BATCH_INTERVAL_MS}ms",
         "quota-backend-bytes": str(settings.quota_bytes),
         "max-txn-ops": str(settings.max_txn_ops),

@@ -42,8 +42,8 @@ from quorate.runtime.own_programs import start_command
 def start(session: Session, force_quorum: bool, without: tuple[str, ...], confirmed: str) -> None:
     r"""Start a cluster that has permanently lost its majority.
 
-    Run this command on the node whose data the cluster should keep. This node must be stopped. Changes that only the
-    lost voters have are lost.
+    Run this command on the node with the newest data; `quorate status` names it. This node must be stopped. Changes
+    that only the lost voters have are lost.
 
     First make sure that the lost nodes are off. If a lost node still runs, there are two clusters, and groups may run
     twice. After the command, start this node: `systemctl start quorate`. A lost node that returns discards its own data
@@ -68,12 +68,17 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     file_paths = FilePaths.from_environment()
     plan = plan_forcing(file_paths, without)
     name = plan.identity.cluster_name
-    if not confirmed:
-        lost = ", ".join(plan.names)
-        print_problem(warning("voters_declared_lost", node=plan.own.name, cluster=name, voters=lost))
+    data_at = datetime.fromtimestamp(plan.data_at_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    if not (confirmed and session.as_json):
+        lost = ", ".join(plan.names) or "none"
+        others = ", ".join(spec.name for spec in plan.replica.nodes if spec != plan.own) or "none"
+        print_problem(
+            warning("voters_declared_lost", node=plan.own.name, cluster=name, voters=lost, at=data_at, others=others)
+        )
         if plan.light_lost:
             print_problem(warning("light_witness_record_stays"))
-        confirmed = ask("Type the name of the cluster to continue", f"--cluster {name}")
+    if not confirmed:
+        confirmed = ask("Type the name of the cluster to confirm that the absent nodes are off", f"--cluster {name}")
     if confirmed != name:
         raise Refused([error("cluster_name_differs", given=quoted(confirmed), cluster=name)])
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
@@ -85,7 +90,10 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
 
     revision = asyncio.run(force(file_paths, plan, author=author, at=at, say=report))
     if session.as_json:
-        return session.print_json({"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision})
+        return session.print_json(
+            {"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision, "data_at": data_at}
+        )
     say(f"cluster {name} now uses the data of {with_kind(plan.own.name)}, at revision {revision}")
     say(f"next: start this node: {start_command()}")
-    say("lost nodes that start again discard their own data and join automatically")
+    say("the other nodes set their own data aside and join as soon as they hear this node")
+    say("start a lost node only while it can reach this node; otherwise it may run the groups a second time")

@@ -8,6 +8,7 @@ from typing import Final
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.authority.messages import Report
 from quorate.core.quorum.outlook import QUORUM_RESOURCE
+from quorate.core.quorum.recovery import Forcing
 from quorate.core.quorum.votes import has_majority
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, error
@@ -74,16 +75,36 @@ def remedy_for_silence(
     def names(some: Iterable[int]) -> str:
         return ", ".join(named.get(voter, f"node {voter}") for voter in sorted(some))
 
-    silence_text = ""
-    if voters - heard:
-        silence_text = f"no heartbeats arrive from {names(voters - heard)}. Start them, or repair the network to them"
+    absent = voters - heard or named.keys() - heard - {QUORUM_VOTER}  # the votes may have moved to any node
+    them = "it" if len(absent) == 1 else "them"
+    start = f"Start {them}, or repair the network to {them}"
+    waits = f"this node waits for {names(absent)}"
+    if len(voters) == 1 and absent == voters:
+        return f"{waits}, which had the only vote and has the newest data. {start}"
     if not has_majority(voters, heard):
-        return silence_text
-    why = (
-        f"the database of {names(idle)} does not run, or has no majority. See the cause there: quorate status. "
-        f"If it shows no cause, open TCP ports {ports} between the nodes"
+        return f"no heartbeats arrive from {names(absent)}. {start}"
+    why = f"the database of {names(idle)} does not run, or has no majority"
+    if absent:
+        return f"{waits}, because {why}. {start}"
+    return f"{why}. See the cause there: quorate status. If it shows no cause, open TCP ports {ports} between the nodes"
+
+
+def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
+    """Return the sentences that follow `remedy_for_silence`: how to go on if that remedy is not possible."""
+    named = {spec.node: spec.name for spec in nodes} | {QUORUM_VOTER: "quorum"}
+    without = "".join(f" --without {name}" for voter, name in named.items() if voter in forcing.without)
+    absent = ", ".join(named[node] for node in sorted(forcing.absent))
+    condition = "Or, if no majority can start, force quorum."
+    if absent:
+        they, are = ("it has", "is") if len(forcing.absent) == 1 else ("they have", "are")
+        condition = (
+            f"Or go on without {absent}, and lose the changes that only {they}. "
+            f"First make sure that {absent} {are} off, or groups will run twice."
+        )
+    return (
+        f"{condition} Run on {named[forcing.node]}, which has the newest data that are left: "
+        f"systemctl stop quorate; quorate cluster start --force-quorum{without}; systemctl start quorate"
     )
-    return f"{why}. {silence_text[0].upper()}{silence_text[1:]}" if silence_text else why
 
 
 def silence_problem(

@@ -13,6 +13,7 @@ from __future__ import annotations
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Known
 from quorate.core.authority.failure_detection import QUIET_AFTER_CLEARING_WAITS
+from quorate.core.authority.forced_epoch import on_older_timeline
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
     Answered,
@@ -81,6 +82,8 @@ class Formation:
         coordinator = view.coordinator
         self._settle(context)
         leading = [h for h in context.report.heard if h.acting and not h.silent and h.epoch >= view.epoch]
+        # After a forced quorum, a lost node may be back first. It stops its groups as soon as it hears this node.
+        leading += [h for h in on_older_timeline(view.epoch, context.report.heard) if h.acting]
         if leading or (coordinator is not None and coordinator.record.node in awaited):
             self.reset(now)
             return

@@ -196,11 +196,11 @@ PROBLEMS: Final[Messages] = {
         remedy="see the possible values: {command} --help",
     ),
     "voters_declared_lost": Message(
-        "{node!n} will be the only voter of cluster {cluster}. These voters are declared lost: {voters}. Changes that "
-        "only the lost voters have are lost",
+        "{node!n} will be the only voter of cluster {cluster}. These voters are declared lost: {voters}. Changes of "
+        "the cluster after {at} are lost, and replicated resources may lack their newest writes",
         cause="After `quorate cluster start --force-quorum`, the cluster continues with the data of one node.",
-        remedy="first make sure that the lost voters are off. If one of them still runs, there will be two clusters, "
-        "and groups may run twice",
+        remedy="first make sure that each other node ({others}) is off, or shows in its status that it has no lease. "
+        "Otherwise there will be two clusters, and groups will run twice",
     ),
     "upgrade_command_failed": Message(
         "the command for {node!n} failed: {why}",

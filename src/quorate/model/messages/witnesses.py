@@ -17,6 +17,12 @@ PROBLEMS: Final[Messages] = {
         cause="The lost voters are already removed. Only the record of the forced quorum is missing.",
         remedy="run the command again; it continues where it stopped",
     ),
+    "forcing_data_unusable": Message(
+        "no database member can be created from the data in {path}: {problem}",
+        cause="The previous member of this node cannot be elected, so quorum is forced with a copy of its data file.",
+        remedy="if the disk is full, free some space and run the command again. Otherwise, run it on another node, or "
+        "restore a backup",
+    ),
     "forcing_member_ended": Message(
         "database member {member} ended: {line}",
         cause="To force quorum, this machine starts its own database member, and temporary members for lost "

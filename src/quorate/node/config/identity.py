@@ -42,6 +42,10 @@ class Replica(Value, frozen=True, kw_only=True):
     """The records of the core group, by their keys in the database. Only a cluster that was never formed has them."""
     networks_without_heartbeats: tuple[str, ...] = ()
     """Names of the networks on which nodes send no heartbeats, because of the role of the network."""
+    epoch: int = 0
+    """An epoch on the newest timeline that this node knows (`core.authority.forced_epoch`); 0 if it knows none."""
+    abandoned: bool = False
+    """True if this node's member belongs to an older timeline, and must not run."""
 
 
 def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:

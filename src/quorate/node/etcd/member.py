@@ -98,6 +98,16 @@ def _number(folder: Path) -> int:
     return int(found[1]) if found else 0
 
 
+def archived_folders(data_dir: Path) -> list[Path]:
+    """Return the data directories of this node's previous members, the oldest first."""
+    return sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_number)
+
+
+def never_voted_file(data_dir: Path) -> Path:
+    """Return the path of a file that exists as long as the member has never had a vote."""
+    return data_dir.with_name(f"{data_dir.name}.never-voted")
+
+
 def archive_folder(data_dir: Path, never_voted: Path) -> str:
     """Archive the data folder of a removed member, and return a text that says what was done with the folder.
 
@@ -108,7 +118,7 @@ def archive_folder(data_dir: Path, never_voted: Path) -> str:
         shutil.rmtree(data_dir)
         never_voted.unlink()
         return "the folder of the removed database member was deleted, because the member never had a vote"
-    former_folders = sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_number)
+    former_folders = archived_folders(data_dir)
     archived = data_dir.with_name(f"{data_dir.name}.retired-{_number(former_folders[-1]) + 1 if former_folders else 1}")
     data_dir.rename(archived)
     for old in [*former_folders, archived][:-ARCHIVED_KEPT]:
@@ -141,6 +151,7 @@ class LocalMember:
         self._may_vote = may_vote
         self._may_start = may_start
         self._on_archived = on_archived
+        self._is_abandoned = context.replica.abandoned
         self._missed = 0
         self._ended = False
         """True after the sentinel got the order not to start the removed member again."""
@@ -156,7 +167,9 @@ class LocalMember:
         """Start the member when the sentinel has reported which processes run, unless its data forbid that."""
         while not self._context.processes:
             await self._context.stepped()
-        if "etcd" in self._context.processes or await self._may_start():
+        if self._is_abandoned:
+            self._context.send_to_sentinel(EndProcess("etcd"))
+        elif "etcd" in self._context.processes or await self._may_start():
             self.start_existing(self._context.own_spec(), self._context.nodes())
 
     def start_existing(self, own: NodeSpec, nodes: tuple[NodeSpec, ...]) -> bool:
@@ -241,6 +254,8 @@ class LocalMember:
         url = f"https://{self._peer(spec)}"
         mine = next((m for m in members if url in m.peerURLs), None)
         self._missed = self._missed + 1 if mine is None else 0
+        if mine is None and self._view.node_intent(spec.node).stopping:
+            return "this node keeps its data while it is stopped, because the voters may never return"
         if mine is None and self.data_dir.exists():
             return await self._archive_folder() if self._missed >= MAX_MISSED else ""
         if mine is None and not spec.vote_pending:
@@ -298,13 +313,13 @@ class LocalMember:
             return "this node's database member was removed from the cluster, so its process is ended"
         self._ended = False
         message = await in_thread(archive_folder, self.data_dir, self._never_voted)
+        self._is_abandoned = False
         self._on_archived()
         return message
 
     @property
     def _never_voted(self) -> Path:
-        """Return the path of a file that exists as long as the present member has never had a vote."""
-        return self.data_dir.with_name(f"{self.data_dir.name}.never-voted")
+        return never_voted_file(self.data_dir)
 
     def _initial(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
         """Return the name and peer address of every member.

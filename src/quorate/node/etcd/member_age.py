@@ -94,16 +94,17 @@ class MemberAge:
         """The last known log position of every node's member, also of this node's own."""
         self._saved = dict(self._seen)
 
+    @property
+    def own_log(self) -> MemberLog | None:
+        """The log of this node's member, if its data can be used."""
+        return None if isinstance(self.stopped, DifferentData) else self._own
+
     async def may_start(self) -> bool:
         """Return True if the member may start with the data on its disk, as far as the other voters know."""
         removals = self._removals
         return await self._check_disk(removals) and removals == self._removals
 
     async def _check_disk(self, removals: int) -> bool:
-        blocked_reason = load_blocked_reason(self._blocked_file)
-        if blocked_reason is not None:
-            await self._block_member(blocked_reason)
-            return False
         try:
             log_end = await in_thread(read_log_end, self._data_dir)
             if removals != self._removals:
@@ -111,6 +112,10 @@ class MemberAge:
             self._own = log_end
         except UnreadableLog as problem:
             log.warning("database member", detail=f"the age of the data on this disk is not known: {problem}")
+        blocked_reason = load_blocked_reason(self._blocked_file)
+        if blocked_reason is not None:
+            await self._block_member(blocked_reason)
+            return False
         if self._own is None or not self._other_voters():
             self._compared = True
             return True  # a new member has nothing to lose; a sole voter has nobody to ask
@@ -203,7 +208,7 @@ class MemberAge:
         """Report to the sentinel that the member's process has ended."""
         if self._last_progress is not None:
             self._last_progress, self._led = None, False
-            self._context.send_to_sentinel(MemberProgress(self._own, in_use=False, led=False))
+            self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
 
     def problem(self) -> str:
         """Return what is wrong with the disk of the member, as text for people. Return "" if nothing is wrong."""
@@ -298,7 +303,7 @@ class MemberAge:
         it again.
         """
         self.stopped, removals = found, self._removals
-        self._context.send_to_sentinel(MemberProgress(self._own, in_use=False, led=False))
+        self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
         log.warning("database member", detail=f"the database member does not run: {self.problem()}")
         try:
             match found:

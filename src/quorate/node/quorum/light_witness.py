@@ -81,6 +81,7 @@ class LightWitnessTask:
         self._why = ""
         """Why this node would not go on alone, or why the last step failed."""
         self._has_no_leader = False
+        self.has_forbidden_start = False
         self._led_at = boot_time_s() + START_GRACE_S
         self._heard_at = self._led_at
         self._last_report: QuorumFact | None = None
@@ -141,8 +142,8 @@ class LightWitnessTask:
         if self._access.names_another() and (sole or self._access.note_file.note.alone):
             detail = "the database member is not started: only this node votes, but the record names the other node"
             log.warning("light witness", detail=detail)
-            return True
-        return False
+            self.has_forbidden_start = True
+        return self.has_forbidden_start
 
     # ---------------------------------------------------------------- running
 

@@ -3,11 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
+from quorate.core.authority.forced_epoch import on_older_timeline
 from quorate.core.network.discovery import metrics
+from quorate.core.quorum.recovery import working_members
 from quorate.model.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
+
+SEARCH_AFTER_S: Final = 3.0
+"""If the known voters have not answered for so long, the votes may have moved to other nodes."""
 
 
 class PeerEndpoints:
@@ -23,6 +29,9 @@ class PeerEndpoints:
         self._trusts_own_member = trusts_own_member
         self._last_sent: channel.Peers | None = None
         self._silent_nodes: frozenset[int] = frozenset()
+        self._working: frozenset[int] = frozenset()
+        """Nodes whose heartbeats show a working member, while this node has no database."""
+        self._replaced: frozenset[int] = frozenset()
 
     def announce(self) -> None:
         """Send changed addresses of the nodes to the sentinel, and the endpoints of the database to its client."""
@@ -45,8 +54,11 @@ class PeerEndpoints:
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}
-        if silent_nodes != self._silent_nodes:
-            self._silent_nodes = silent_nodes
+        searches = not context.replica_updated_at or context.replica_age_s() >= SEARCH_AFTER_S
+        working = working_members(context.known_epoch, context.heard()) if searches else frozenset()
+        replaced = frozenset(one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()))
+        if (silent_nodes, working, replaced) != (self._silent_nodes, self._working, self._replaced):
+            self._silent_nodes, self._working, self._replaced = silent_nodes, working, replaced
             self.use_endpoints()
 
     def use_endpoints(self) -> None:
@@ -81,4 +93,5 @@ class PeerEndpoints:
     def _has_member(self, spec: NodeSpec) -> bool:
         quorum = self._context.quorum_spec
         light = quorum.model == "light_witness" and bool(spec.weight)  # the other node may have gone on alone
-        return bool(spec.votes) or spec.vote_pending or light
+        may_vote = bool(spec.votes) or spec.vote_pending or light or spec.node in self._working
+        return may_vote and spec.node not in self._replaced

@@ -5,12 +5,14 @@ from __future__ import annotations
 import datetime as dt
 
 from quorate.control.nodes.rebuild_member import failing_problem, older_problem, task_problem
-from quorate.control.queries.stale_data import remedy_for_silence, silence_problem
+from quorate.control.queries.stale_data import remedy_by_force, remedy_for_silence, silence_problem
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import functional_level, incompatibility
 from quorate.core.quorum.member_health import port_words
+from quorate.core.quorum.recovery import way_to_force
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
+from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.store_member import MemberFact
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.context import NodeContext
@@ -65,10 +67,22 @@ class NodeProblems(LocalValue):
         """Return a problem with its remedy if the database does not answer."""
         context, report = self.context, self.context.report
         lease_over = report is not None and report.lease_until <= boot_time_s()
-        nodes, own, view = context.nodes(), context.own_spec(), context.view
+        nodes, own, age = context.nodes(), context.own_spec(), self.background.member_age
         lost = lost_addresses(own.addresses, context.quiet_networks(), working_addresses())
         runs = "etcd" in context.processes
-        remedy = remedy_for_silence(report, nodes, own, view.authority.voters, lost=lost, runs=runs)
+        voters = frozenset(spec.node for spec in nodes if spec.votes)
+        voters |= {QUORUM_VOTER} if context.quorum_spec.votes else set()
+        remedy = remedy_for_silence(report, nodes, own, voters, lost=lost, runs=runs)
+        forcing = way_to_force(
+            own.node,
+            age.own_log,
+            context.heard(),
+            nodes=[spec.node for spec in nodes],
+            voters=voters,
+            is_blocked=age.stopped is not None or self.light.has_forbidden_start,
+        )
+        if forcing is not None and lease_over and not lost:
+            remedy = f"{remedy}. {remedy_by_force(forcing, nodes)}"
         has_answered = bool(context.replica_updated_at)
         return silence_problem(context.replica_age_s(), lease_over=lease_over, has_answered=has_answered, remedy=remedy)
 

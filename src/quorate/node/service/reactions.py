@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.core.authority.forced_epoch import timeline_of
 from quorate.core.network.discovery import networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import LocalValue
@@ -74,7 +75,11 @@ class Reactions(LocalValue):
     def _save_replica(self) -> None:
         """Write to the disk what the next start of the service must know before it can read the database."""
         context, view = self.context, self.context.view
-        if view.cluster is None or not view.nodes:
+        if (
+            view.cluster is None
+            or not view.nodes
+            or timeline_of(view.authority.epoch) < timeline_of(context.known_epoch)
+        ):
             return
         log.set_level(context.settings.log_level, view.cluster.record.log_level)
         context.replica = Replica(
@@ -84,6 +89,7 @@ class Reactions(LocalValue):
             users={key: known.record for key, known in sorted(view.users.items())},
             quorum=view.quorum_spec,
             networks_without_heartbeats=networks_without_heartbeats(view),
+            epoch=view.authority.epoch,
         )
         context.replica_file.update(context.replica)
 

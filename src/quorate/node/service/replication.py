@@ -10,14 +10,16 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
+from quorate.core.authority.forced_epoch import timeline_of
 from quorate.model import keys
-from quorate.model.base import encode
-from quorate.model.records import Absent, Put, WatchBatch, Write
+from quorate.model.base import Damaged, decode, encode
+from quorate.model.membership import CoordinatorRecord
+from quorate.model.records import Absent, Put, Snapshot, WatchBatch, Write
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decisions.loop import ServiceDecisions
-from quorate.ports.store import Compacted, StoreError
+from quorate.ports.store import Compacted, StoreError, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -71,6 +73,8 @@ class Replication:
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return
+        if self._is_replaced(snapshot):
+            raise StoreUnavailable("the member that answered has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
         if not formed.exists():  # from now on, a missing data folder is a loss of data
             await in_thread(write_file, formed, self._context.identity.cluster_id.encode())
@@ -79,6 +83,14 @@ class Replication:
         async for batch in store.watch("", after_revision=snapshot.position.revision):
             self._decisions.watched(batch.position, batch.changes)
             self._notify(batch)
+
+    def _is_replaced(self, snapshot: Snapshot) -> bool:
+        found = snapshot.get(keys.COORDINATOR)
+        try:
+            epoch = decode(found.value if found else b"", CoordinatorRecord).epoch
+        except Damaged:
+            return False  # the cluster was not formed yet, or the status reports the damage
+        return timeline_of(epoch) < timeline_of(self._context.known_epoch)
 
     def _notify(self, batch: WatchBatch | None) -> None:
         for listener in self._listeners:

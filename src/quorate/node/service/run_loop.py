@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
 
+from quorate.core.authority.forced_epoch import is_abandoned
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import Note
 from quorate.core.group_run import BringOnline
-from quorate.core.quorum.forced_epoch import is_abandoned
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -25,6 +26,7 @@ from quorate.node.service.decisions.outputs import (
     Settled,
     StoreRequest,
 )
+from quorate.node.service.forced_elsewhere import abandon_replaced_database
 from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import carry_out
 from quorate.node.tasks.checkpoints import CheckpointTask
@@ -46,6 +48,7 @@ class RunLoop:
         self._requests: set[asyncio.Task[None]] = set()
         self._timer: asyncio.TimerHandle | None = None
         self._stepping = False
+        self._restarts = False
         self._stepped_at = 0.0
         """The time of the last step, in seconds since boot."""
         self._progress_at = 0.0
@@ -140,10 +143,12 @@ class RunLoop:
         """Make all decisions that are due, and execute their outputs."""
         if self._tasks is None or self._stepping:
             return
-        if is_abandoned(self._context.view.authority.epoch, self._context.heard()):
+        context = self._context
+        is_replaced = abandon_replaced_database(context) or is_abandoned(context.view.authority.epoch, context.heard())
+        if is_replaced and not self._restarts:
             log.retry("replication", detail="quorum was forced on another node; a new service reads its database")
-            self.ended.set()
-            return
+            self._restarts = True
+            self.spawn(self._end_when_saved())
         self._stepping, self._stepped_at = True, boot_time_s()
         try:
             self._decisions.step(self._stepped_at)
@@ -180,6 +185,12 @@ class RunLoop:
             self._stepping = False
             self._context.wake_waiting_tasks()
         self._set_timer()
+
+    async def _end_when_saved(self) -> None:
+        with contextlib.suppress(TimeoutError):  # the next service hears the same heartbeats
+            async with asyncio.timeout(self._context.timings.hang_limit_s):
+                await self._context.replica_file.settled()
+        self.ended.set()
 
     def command_not_sent(self, spec: ResourceSpec, why: str) -> None:
         """Record that a delayed command to bring a resource online was not sent.

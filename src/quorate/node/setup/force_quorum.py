@@ -8,8 +8,9 @@ A member with an empty log votes for any other member. So this node's member bec
 no entry that it has ever accepted is dropped. etcd's own `--force-new-cluster` drops entries that are not known to be
 committed: the last acknowledged write was lost in 8 of 8 runs.
 
-Then every lost voter is removed from the database for good. If a lost node returns, the database tells the node that it
-was removed. The node then renames its data and joins again.
+Then every lost voter is removed from the database for good. A lost node that returns renames its data and joins again.
+
+A node that has given up its vote cannot be elected. It gets a new member with a copy of its data file (decision 0279).
 """
 
 from __future__ import annotations
@@ -25,14 +26,15 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.client import EtcdClient
+from quorate.adapters.etcd.data_file import UnreadableData, copy_for_new_cluster, data_file
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import argv
+from quorate.adapters.etcd.program import MemberSettings, argv
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.kernel.routes import Routes
+from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
-from quorate.core.quorum.forced_epoch import EPOCH_STEP
 from quorate.files.paths import flush_folder
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
@@ -42,10 +44,11 @@ from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import MEMBER_NAME, QUORUM_VOTER, ForcedQuorum
 from quorate.model.quorum.light_witness import next_record
 from quorate.model.records import Put, Unchanged, Write
+from quorate.node.config.identity import save_replica
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
-from quorate.node.etcd.member import etcd_binary, member_name, member_settings
+from quorate.node.etcd.member import archive_folder, etcd_binary, member_name, member_settings, never_voted_file
 from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.etcd.release_check import check_etcd_of_node, version_of
 from quorate.node.etcd.temporary_member import PeerList, listed_by, peer_list, temporary_member_certificate
@@ -95,27 +98,33 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
             await _claim_witness_record(file_paths, plan, say)
         async with (
             _addresses(plan, managed=settings.manage_fabric and os.geteuid() == 0),
-            _members(file_paths, plan, folder, settings.etcd) as running,
+            (_new_member if plan.seed else _members)(file_paths, plan, folder, settings.etcd) as running,
+            EtcdClient([plan.own.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
         ):
-            endpoint = plan.own.client_url
-            async with EtcdClient([endpoint], tls=tls_context(file_paths.pki)) as etcd_client:
-                await _wait_for_leader(etcd_client, running)
-                say(
-                    f"the database works with the data of {with_kind(plan.own.name)}; every change that this node had "
-                    "accepted is kept"
-                )
-                await _remove_others(etcd_client, plan, say)
-                revision = await _record_result(etcd_client, plan, author=author, at=at)
-                for note_file in (
-                    blocked_member_file(file_paths.store / member_name(plan.own.node)),
-                    file_paths.seen_logs,
-                    file_paths.read_position,
-                ):
-                    note_file.unlink(missing_ok=True)  # void now: this disk has the data of the cluster
-                    await in_thread(flush_folder, note_file.parent)
-                return revision
+            await _wait_for_leader(etcd_client, running)
+            say(f"the database works with the data of {with_kind(plan.own.name)}")
+            await _remove_others(etcd_client, plan, say)
+            view = await _record_result(etcd_client, plan, author=author, at=at)
+        await in_thread(_prepare_start, file_paths, plan, view)
+        return view.position.revision
     finally:
         shutil.rmtree(folder, ignore_errors=True)
+
+
+def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None:
+    """Let the next service use only this node's member. A lost voter could answer with the replaced database."""
+    data_dir = file_paths.store / member_name(plan.own.node)
+    for note_file in (
+        blocked_member_file(data_dir),
+        never_voted_file(data_dir),
+        file_paths.seen_logs,
+        file_paths.read_position,
+    ):
+        note_file.unlink(missing_ok=True)  # void now: this disk has the data of the cluster
+        flush_folder(note_file.parent)
+    nodes = tuple(known.record for _, known in sorted(view.nodes.items()))
+    replica = replace(plan.replica, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False)
+    save_replica(file_paths, replica)
 
 
 async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> None:
@@ -169,6 +178,18 @@ class _Running(MutableState):
     processes: list[asyncio.subprocess.Process] = []
     logs: list[Path] = []
 
+    async def start(self, settings: MemberSettings, etcd: str, folder: Path) -> None:
+        """Start a member, with its log in `folder`."""
+        binary = etcd_binary(etcd)
+        version = await in_thread(version_of, binary)
+        with await in_thread((folder / f"{settings.name}.log").open, "wb") as log:
+            self.logs.append(Path(log.name))
+            self.processes.append(await start_owned(argv(settings, binary, version), output=log))
+
+    async def aclose(self) -> None:
+        """Stop all members."""
+        await asyncio.gather(*(end_owned(process, END_LIMIT_S) for process in self.processes))
+
     def ended(self) -> tuple[str, str] | None:
         """Return the name of a member that has ended too early, and its last log line.
 
@@ -185,14 +206,11 @@ class _Running(MutableState):
 async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -> AsyncIterator[_Running]:
     """Run this node's member and the temporary members, and end them at the end of this context."""
     timings = PROFILES[plan.replica.cluster.profile]
-    binary = etcd_binary(etcd)
-    version = await in_thread(version_of, binary)
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
     tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, folder / "pki")
     jobs = [(plan.own, file_paths.store / member_name(plan.own.node))]
     jobs += [(spec, folder / member_name(spec.node)) for spec in plan.replaced_nodes]
-    running = _Running()
-    try:
+    async with contextlib.aclosing(_Running()) as running:
         for spec, data_dir in jobs:
             if spec is not plan.own and len(running.processes) == 1:
                 peers = await _listed_members(file_paths, plan)
@@ -201,13 +219,44 @@ async def _members(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -
             settings = member_settings(
                 spec, data_dir, peers, cluster=plan.identity.cluster_id, timings=timings, tls=tls, new=False
             )
-            log = await in_thread((folder / f"{member_name(spec.node)}.log").open, "wb")
-            with log:
-                running.logs.append(Path(log.name))
-                running.processes.append(await start_owned(argv(settings, binary, version), output=log))
+            await running.start(settings, etcd, folder)
         yield running
+
+
+@contextlib.asynccontextmanager
+async def _new_member(file_paths: FilePaths, plan: Plan, folder: Path, etcd: str) -> AsyncIterator[_Running]:
+    """Run a new etcd cluster of one member on a copy of the seed. After success, it replaces this node's member."""
+    assert plan.seed is not None
+    own, data_dir = plan.own, file_paths.store / member_name(plan.own.node)
+    draft = data_dir.with_name(f"{data_dir.name}.forcing")
+    settings = member_settings(
+        own,
+        draft,
+        ((data_dir.name, f"{own.fabric_address}:{own.peer_port}"),),
+        cluster=secrets.token_hex(8),  # with another cluster id, etcd rejects all previous members
+        timings=PROFILES[plan.replica.cluster.profile],
+        tls=temporary_member_certificate(file_paths, own, (), folder / "pki"),
+        new=True,
+    )
+    try:
+        await in_thread(shutil.rmtree, draft, ignore_errors=True)
+        await in_thread(copy_for_new_cluster, plan.seed, draft)
+        async with contextlib.aclosing(_Running()) as running:
+            await running.start(replace(settings, snapshot_count=1), etcd, folder)
+            yield running
+        await in_thread(_install, draft, data_dir)
+    except (UnreadableData, OSError) as problem:
+        raise Refused([error("forcing_data_unusable", path=plan.seed, problem=problem)]) from problem
     finally:
-        await asyncio.gather(*(end_owned(process, END_LIMIT_S) for process in running.processes))
+        await in_thread(shutil.rmtree, draft, ignore_errors=True)
+
+
+def _install(draft: Path, data_dir: Path) -> None:
+    if not any(data_file(draft).parent.glob("*.snap")):  # further members would get only the new log, without the keys
+        raise UnreadableData("etcd has written no snapshot")
+    if data_dir.exists():
+        archive_folder(data_dir, never_voted_file(data_dir))
+    draft.rename(data_dir)
 
 
 async def _listed_members(file_paths: FilePaths, plan: Plan) -> PeerList:
@@ -260,12 +309,13 @@ async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
         raise Refused([error("voters_not_removed")]) from problem
 
 
-async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at: str) -> int:
-    """Write the result of the forced quorum to the database, and return the new revision of the database.
+async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at: str) -> ClusterView:
+    """Write the result of the forced quorum to the database, and return its new content.
 
     The lost nodes are recorded as down. The proof is that the person who forced quorum confirmed it. The new epoch is
     higher than any epoch that the other nodes can have seen.
     """
+    at_s = datetime.fromisoformat(at).timestamp()
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)
     store = PrefixedStore(etcd, key_prefix(plan.identity.cluster_id))
     try:
@@ -274,8 +324,8 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
         view.reset(snapshot.position, snapshot.items)
         writes: list[Write] = []
         for node, known in view.nodes.items():
-            if node != plan.own.node and (known.record.votes or known.record.vote_pending):
-                spec = replace(known.record, votes=0, vote_pending=False)
+            spec = replace(known.record, votes=int(node == plan.own.node), vote_pending=False)
+            if spec != known.record:
                 writes.append(Put(f"{keys.SPEC_NODE}{node}", encode(spec)))
         for node, member in view.authority.up().items():
             if node != plan.own.node:
@@ -286,10 +336,10 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
                     incarnation=record.incarnation,
                     proof="confirmed",
                     boot_id=record.boot_id,
-                    at_s=datetime.fromisoformat(at).timestamp(),
+                    at_s=at_s,
                 )
                 writes.append(Put(keys.member(node), encode(down)))
-        if plan.quorum_lost or plan.light_lost:
+        if plan.quorum_lost or plan.light_lost or view.quorum_spec.votes:
             former = view.quorum_spec
             new_quorum_spec = replace(
                 former, model="node_majority", kind="", path="", votes=0, vote_pending=False, member=""
@@ -297,15 +347,18 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
             writes.append(Put(keys.SPEC_QUORUM, encode(new_quorum_spec)))
         coordinator = view.authority.coordinator
         if coordinator is not None:
-            leader = CoordinatorRecord(node=coordinator.record.node, epoch=coordinator.record.epoch + EPOCH_STEP)
+            epoch = forced_epoch(max(coordinator.record.epoch, plan.replica.epoch), at_s)
+            leader = CoordinatorRecord(node=coordinator.record.node, epoch=epoch)
             writes.append(Put(keys.COORDINATOR, encode(leader)))
         lost = (*(spec.node for spec in plan.lost), *((QUORUM_VOTER,) if plan.quorum_lost else ()))
         forced = ForcedQuorum(at=at, author=author, node=plan.own.node, without=lost)
         writes.append(Put(keys.FORCED, encode(forced)))
         guards = [Unchanged(keys.COORDINATOR, coordinator.revision)] if coordinator is not None else []
         committed = await store.commit(guards, writes, timeout_s=10.0)
+        snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=10.0)
     except StoreError as problem:
         raise Refused([error("forced_quorum_not_written", problem=problem)]) from problem
     if not committed.succeeded:
         raise Refused([error("forced_quorum_changed")])
-    return committed.position.revision
+    view.reset(snapshot.position, snapshot.items)
+    return view

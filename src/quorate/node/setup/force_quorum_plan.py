@@ -6,6 +6,9 @@ the node while the administrator reads the question, or while quorum is being fo
 
 from __future__ import annotations
 
+from pathlib import Path
+
+from quorate.adapters.etcd.data_file import data_file
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
@@ -14,7 +17,8 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.node.config.identity import Identity, Replica, load_identity, load_replica
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member import member_name
+from quorate.node.etcd.member import archived_folders, member_name, never_voted_file
+from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.hardening import lock_for_process
 
 
@@ -34,6 +38,10 @@ class Plan(LocalValue):
     """
     light_lost: bool = False
     """True if there is a light witness that is declared lost, so that its record cannot be written."""
+    seed: Path | None = None
+    """The data directory from which a new member is created. None if this node's own member can be elected."""
+    data_at_s: float = 0.0
+    """When these data last changed, as wall time."""
 
     @property
     def replaced_nodes(self) -> tuple[NodeSpec, ...]:
@@ -70,18 +78,41 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
         problems.append(error("node_runs"))
     own = next((spec for spec in replica.nodes if spec.node == identity.node), None)
     data = file_paths.store / member_name(identity.node)
-    if own is None or not own.votes or not data.is_dir():
+    seed = _seed(data, own) if own is not None and replica.quorum.model != "disk_only" else None
+    if own is None or not (seed or (own.votes and data.is_dir())):
         problems.append(error("no_database_copy", where=str(data), node=identity.name))
     lost, quorum_lost, named = _lost(replica, identity, without)
     problems += named
+    light = replica.quorum.kind in LIGHT_KINDS
+    if not (lost or quorum_lost or seed or light or blocked_member_file(data).exists()):
+        problems.append(error("nothing_to_force", node=identity.name))
     if problems or own is None:
         raise Refused(problems)
-    light = replica.quorum.kind in LIGHT_KINDS
     witness_lost = light and "quorum" in {name.casefold() for name in without}
-    plan = Plan(identity, replica, own, lost, quorum_lost, light=light and not witness_lost, light_lost=witness_lost)
-    if len(plan.replaced_nodes) < majority_of(1 + len(lost) + int(quorum_lost)) - 1:
+    written = [path for path in (data_file(seed or data), file_paths.read_position) if path.exists()]
+    data_at_s = min(path.stat().st_mtime for path in written or [data])
+    plan = Plan(
+        identity,
+        replica,
+        own,
+        lost,
+        quorum_lost,
+        light=light and not witness_lost,
+        light_lost=witness_lost,
+        seed=seed,
+        data_at_s=data_at_s,
+    )
+    if seed is None and len(plan.replaced_nodes) < majority_of(1 + len(lost) + int(quorum_lost)) - 1:
         raise Refused([error("only_quorum_resource_left")])
     return plan
+
+
+def _seed(data: Path, own: NodeSpec) -> Path | None:
+    """Return the newest complete data of a node that has given up its vote."""
+    if own.votes or not own.weight:
+        return None
+    folders = [*archived_folders(data), *(() if never_voted_file(data).exists() else (data,))]
+    return next((folder for folder in reversed(folders) if data_file(folder).exists()), None)
 
 
 def _lost(
@@ -101,6 +132,4 @@ def _lost(
         unnamed.append("quorum")
     if unnamed:
         problems.append(error("voter_not_named", where="without", voters=", ".join(unnamed)))
-    if not others and not quorum_votes:
-        problems.append(error("nothing_to_force", node=identity.name))
     return tuple(others), quorum_votes, problems

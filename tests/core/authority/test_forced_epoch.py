@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from quorate.core.authority.forced_epoch import EPOCH_STEP, is_abandoned
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.forced_epoch import EPOCH_STEP, is_abandoned
 
 FORCED = Heard(Peer(1, "1.a"), epoch=7 + EPOCH_STEP, up=True, acting=True, silent=False)
 

@@ -1,0 +1,127 @@
+"""Read the data file of a member that does not run, and copy it for a new etcd cluster.
+
+The file `member/snap/db` has the format of bbolt, version 2, in every release of etcd 3. It is a tree of pages, whose
+root lists the buckets. Only its first two pages have a checksum.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import mmap
+import shutil
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from quorate.files.paths import flush_folder, make_folder
+
+_PAGE: Final = struct.Struct("=QHHI")
+"""Number, kind, count of elements, further pages."""
+_META: Final = struct.Struct("=III4xQ24xQ")
+"""Magic number, version, page size, root page, transaction."""
+_BRANCH_ELEMENT: Final = struct.Struct("=8xQ")
+_LEAF_ELEMENT: Final = struct.Struct("=4xIII")
+_BUCKET: Final = struct.Struct("=Q8x")
+_CHECKSUM: Final = struct.Struct("=Q")
+_NUMBER: Final = struct.Struct(">Q")
+_FORMAT: Final = (0xED0CDAED, 2)
+_BRANCH, _LEAF = 1, 2
+_APPLIED: Final = b"consistent_index"
+
+
+class UnreadableData(Exception):
+    """Raised if the data file is missing or damaged."""
+
+
+def data_file(data_dir: Path) -> Path:
+    """Return the path of a member's data file."""
+    return data_dir / "member" / "snap" / "db"
+
+
+def read_applied_entry(data_dir: Path) -> int:
+    """Return the number of the last log entry whose changes are in the data file. Raises UnreadableData."""
+    with _opened(data_file(data_dir)) as tree:
+        return int(_NUMBER.unpack_from(tree.content, tree.values(tree.bucket(b"meta"))[_APPLIED])[0])
+
+
+def copy_for_new_cluster(source: Path, target: Path) -> None:
+    """Create the data directory `target` with all keys and revisions of `source`, but without members and log.
+
+    `etcdutl snapshot restore` makes the same changes. Raises UnreadableData and OSError.
+    """
+    path = data_file(target)
+    target.mkdir(mode=0o700)
+    make_folder(path.parent)
+    shutil.copy(data_file(source), path)
+    with _opened(path, write=True) as tree:
+        for name in tree.buckets.keys() & {b"members", b"members_removed", b"alarm"}:
+            at = tree.bucket(name)
+            number, _, _, further = _PAGE.unpack_from(tree.content, at)
+            _PAGE.pack_into(tree.content, at, number, _LEAF, 0, further)
+        meta = tree.values(tree.bucket(b"meta"))
+        _NUMBER.pack_into(tree.content, meta[_APPLIED], 0)
+        if b"term" in meta:  # since etcd 3.5
+            _NUMBER.pack_into(tree.content, meta[b"term"], 1)
+        tree.content.flush()
+    flush_folder(path.parent)
+
+
+class _Tree:
+    """Finds offsets in a data file, as of its newest complete transaction."""
+
+    def __init__(self, content: mmap.mmap) -> None:
+        self.content = content
+        self._page_size: int = _META.unpack_from(content, _PAGE.size)[2]
+        _, root = max(self._transactions())
+        self.buckets = self.values(root * self._page_size)
+
+    def _transactions(self) -> Iterator[tuple[int, int]]:
+        for at in (_PAGE.size, self._page_size + _PAGE.size):
+            magic, version, _, root, transaction = _META.unpack_from(self.content, at)
+            (checksum,) = _CHECKSUM.unpack_from(self.content, at + _META.size)
+            if (magic, version) == _FORMAT and checksum == _fnv1a(self.content[at : at + _META.size]):
+                yield transaction, root
+
+    def bucket(self, name: bytes) -> int:
+        """Return the offset of a bucket's root page. A small bucket has it inline."""
+        root: int = _BUCKET.unpack_from(self.content, self.buckets[name])[0]
+        return root * self._page_size or self.buckets[name] + _BUCKET.size
+
+    def values(self, root: int) -> dict[bytes, int]:
+        """Return the offset of each value below the page at this offset, by its key."""
+        found: dict[bytes, int] = {}
+        pages, seen = [root], set[int]()
+        while pages:
+            page = pages.pop()
+            _, kind, count, _ = _PAGE.unpack_from(self.content, page)
+            if page in seen or kind not in {_BRANCH, _LEAF}:
+                raise ValueError(f"bad page at offset {page}")
+            seen.add(page)
+            for index in range(count):
+                at = page + _PAGE.size + index * _LEAF_ELEMENT.size
+                if kind == _BRANCH:
+                    pages.append(_BRANCH_ELEMENT.unpack_from(self.content, at)[0] * self._page_size)
+                    continue
+                distance, key_size, _ = _LEAF_ELEMENT.unpack_from(self.content, at)
+                if key_size > self._page_size:
+                    raise ValueError(f"bad key at offset {at}")
+                found[self.content[at + distance : at + distance + key_size]] = at + distance + key_size
+        return found
+
+
+@contextlib.contextmanager
+def _opened(path: Path, *, write: bool = False) -> Iterator[_Tree]:
+    access = mmap.ACCESS_WRITE if write else mmap.ACCESS_READ
+    try:
+        with path.open("r+b" if write else "rb") as file, mmap.mmap(file.fileno(), 0, access=access) as content:
+            yield _Tree(content)
+    except (OSError, ValueError, KeyError, OverflowError, struct.error) as problem:
+        raise UnreadableData(f"the data file is missing or damaged ({problem})") from problem
+
+
+def _fnv1a(data: bytes) -> int:
+    value = 0xCBF29CE484222325
+    for byte in data:
+        value = (value ^ byte) * 0x100000001B3 % (1 << 64)
+    return value

@@ -1,0 +1,44 @@
+"""Notice that quorum was forced on another node, from the epoch in its heartbeats (decisions 0033 and 0279).
+
+Each forced quorum begins a new *timeline* of the cluster database. The upper digits of the epoch name it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from quorate.core.authority.messages import Heard
+
+EPOCHS_PER_TIMELINE: Final = 1_000_000
+EPOCH_STEP: Final = 1000
+"""Version 1.0 raises the epoch only by this number when it forces quorum."""
+
+
+def timeline_of(epoch: int) -> int:
+    """Return the timeline of an epoch; 0 if quorum was never forced."""
+    return epoch // EPOCHS_PER_TIMELINE
+
+
+def forced_epoch(epoch: int, wall_s: float) -> int:
+    """Return the first epoch of a new timeline. If two nodes are forced without contact, the later one wins."""
+    return max(timeline_of(epoch) + 1, int(wall_s)) * EPOCHS_PER_TIMELINE
+
+
+def on_newer_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
+    """Return the nodes whose database has replaced the one with this epoch. An unknown epoch is 0."""
+    return [one for one in heard if epoch and not one.silent and timeline_of(one.epoch) > timeline_of(epoch)]
+
+
+def on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
+    """Return the nodes that still use a database which the one with this epoch has replaced."""
+    return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
+
+
+def is_abandoned(epoch: int, heard: Iterable[Heard]) -> bool:
+    """Return True if a replica with this epoch is from a database that a forced quorum has replaced.
+
+    Both databases use the same revisions for different changes, so no watch can bring such a replica up to date. An
+    empty replica has the epoch 0.
+    """
+    return epoch > 0 and any(one.acting and not one.silent and one.epoch > epoch + EPOCH_STEP // 2 for one in heard)

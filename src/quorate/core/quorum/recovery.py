@@ -1,0 +1,60 @@
+"""Decide how a node without a cluster database can get one again (decision 0279).
+
+Votes move while a node is off, so its own list of voters may be outdated. Heartbeats tell the rest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from quorate.core.authority.forced_epoch import timeline_of
+from quorate.core.authority.messages import Heard
+from quorate.model.base import LocalValue
+from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.quorum.member_log import MemberLog
+
+
+class Forcing(LocalValue):
+    """Says on which node an administrator should force quorum."""
+
+    node: int
+    absent: frozenset[int]
+    """The nodes that must be off."""
+    without: frozenset[int]
+    """The nodes and the quorum resource that the command must name."""
+
+
+def working_members(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
+    """Return the nodes whose members have a leader, on the timeline of this epoch. An unknown epoch is 0."""
+    timeline = timeline_of(epoch or max((one.epoch for one in heard if not one.silent), default=0))
+    return frozenset(
+        one.peer.node
+        for one in heard
+        if one.log_led and one.epoch and not one.silent and timeline_of(one.epoch) == timeline
+    )
+
+
+def way_to_force(
+    node: int,
+    log: MemberLog | None,
+    heard: Collection[Heard],
+    *,
+    nodes: Collection[int],
+    voters: frozenset[int],
+    is_blocked: bool = False,
+) -> Forcing | None:
+    """Return how to go on with the newest data that are left; None if quorum should not be forced.
+
+    `log` is that of this node's member, and `is_blocked` is True if this member cannot start.
+    """
+    present = {one.peer.node: one for one in heard if not one.silent}
+    absent = frozenset(nodes) - {node, *present}
+    if any(one.log_led for one in present.values()) or voters <= {QUORUM_VOTER}:
+        return None
+    if not is_blocked and (not absent or voters == {node}):
+        return None
+    logs = {node: log} | {other: one.log for other, one in present.items()}
+    entries = {other: found.last_entry for other, found in sorted(logs.items()) if found is not None}
+    newest = max(entries, key=entries.__getitem__, default=node)
+    # Another node may know other voters than this one.
+    return Forcing(newest, absent, (voters | (absent if newest == node else frozenset(nodes))) - {newest})

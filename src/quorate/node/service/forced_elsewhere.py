@@ -1,0 +1,27 @@
+"""Give up this node's cluster database, because quorum was forced on another node (decision 0279)."""
+
+from __future__ import annotations
+
+from quorate.core.authority.forced_epoch import on_newer_timeline
+from quorate.model.base import replace
+from quorate.node.context import NodeContext
+from quorate.wire.sentinel_channel import EndProcess, MemberProgress
+
+
+def abandon_replaced_database(context: NodeContext) -> bool:
+    """Stop all resources and the member if a node on a newer timeline is heard. Return True if the service must end.
+
+    The member cannot find that out: if it has the only vote, it never contacts another member.
+    """
+    newer = {one.peer.node: one.epoch for one in on_newer_timeline(context.known_epoch, context.heard())}
+    if not newer:
+        return False
+    context.membership.give_up()
+    context.membership.may_form = False
+    context.send_to_sentinel(EndProcess("etcd"))
+    context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
+    nodes = tuple(replace(spec, votes=int(spec.node in newer), vote_pending=False) for spec in context.nodes())
+    quorum = replace(context.quorum_spec, votes=0, vote_pending=False)
+    context.replica = replace(context.replica, nodes=nodes, quorum=quorum, epoch=max(newer.values()), abandoned=True)
+    context.replica_file.update(context.replica)
+    return True

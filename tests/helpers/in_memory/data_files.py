@@ -1,0 +1,38 @@
+"""A small data file of etcd, for tests without etcd."""
+
+from __future__ import annotations
+
+import struct
+from pathlib import Path
+
+from quorate.adapters.etcd.data_file import _fnv1a, data_file
+
+PAGE = 512
+
+
+def _leaf(items: dict[bytes, bytes]) -> bytes:
+    elements, data = b"", b""
+    for key, value in items.items():
+        elements += struct.pack("=4I", 0, 16 * len(items) - len(elements) + len(data), len(key), len(value))
+        data += key + value
+    return struct.pack("=QHHI", 0, 2, len(items), 0) + elements + data
+
+
+def write_data_file(data_dir: Path, applied: int) -> Path:
+    """Write a file whose second meta page is torn, and whose root is a branch."""
+    meta = struct.pack("=III4xQ24xQ", 0xED0CDAED, 2, PAGE, 2, 1)
+    buckets = {
+        b"members": struct.pack("=QQ", 4, 0),
+        b"meta": bytes(16) + _leaf({b"consistent_index": applied.to_bytes(8), b"term": bytes(8)}),
+    }
+    pages = (
+        bytes(16) + meta + struct.pack("=Q", _fnv1a(meta)),
+        bytes(16) + struct.pack("=III4xQ24xQ", 0xED0CDAED, 2, PAGE, 99, 2),
+        struct.pack("=QHHI8xQ", 2, 1, 1, 0, 3),
+        _leaf(buckets),
+        _leaf({b"b1": b"{}"}),
+    )
+    path = data_file(data_dir)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(b"".join(page.ljust(PAGE, b"\0") for page in pages))
+    return path

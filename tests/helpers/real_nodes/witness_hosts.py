@@ -1,0 +1,59 @@
+"""A real witness host beside a lab."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+from quorate.lab.cluster import Lab
+from quorate.lab.scenario import PROGRAM
+from quorate.runtime.own_programs import python_module
+
+LIMIT_S = 60.0
+
+
+class Witness:
+    """A witness host for a lab on loopback."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab = lab
+        self.root = lab.folder / "witness"
+        self.address = f"{lab.plan.block}.200"
+        self._environment = {**os.environ, "QUORATE_ROOT": str(self.root)}
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def run(self, *words: str) -> subprocess.CompletedProcess[str]:
+        command = (*PROGRAM, "witness", *words)
+        return subprocess.run(
+            command, env=self._environment, capture_output=True, text=True, check=False, timeout=LIMIT_S
+        )
+
+    def start(self) -> None:
+        command = [*python_module("quorate", "witness", "serve")]
+        with (self._lab.folder / "witness.log").open("ab") as log:
+            self._process = subprocess.Popen(
+                command, env=self._environment, stdout=log, stderr=log, start_new_session=True
+            )
+
+    def stop(self) -> None:
+        if self._process is not None:
+            self._process.terminate()
+            self._process.wait(LIMIT_S)
+            self._process = None
+
+    def processes(self) -> list[int]:
+        """Return the processes of the witness host: the host itself, and its database member."""
+        assert self._process is not None
+        pid = self._process.pid
+        return [pid, *map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())]
+
+    def state(self) -> str:
+        done = self.run("list", "--json")
+        assert done.returncode == 0, done.stderr
+        return "".join(cluster["state"] for cluster in json.loads(done.stdout)["clusters"])
+
+    @property
+    def folder(self) -> Path:
+        return next((self.root / "var/lib/quorate-witness").glob("*/witness.json")).parent
