@@ -147,23 +147,22 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
 
 
 @pytest.mark.soak
-def test_damaged_database_member_is_reported_not_counted_and_can_be_rebuilt(lab: Lab) -> None:
-    """Its file is truncated while the node is down. Etcd exits again and again. Once it still counted as a voter."""
+def test_damaged_database_member_is_rebuilt_without_a_command(lab: Lab) -> None:
+    """Its file is truncated while the node is down. Etcd exits again and again."""
     stop(lab, 3)
     (database,) = (lab.folder / "node3").rglob("store/node-3/member/snap/db")
     os.truncate(database, 8192)
     lab.power_off(3)
     lab.power_on(3, PROGRAM)
-    until("it is named", lambda: "store_member_fails" in quorate_output(lab, 1, "status", "--json"), LIMIT_S)
-    assert voters_up(lab) == ["node1", "node2"]
-    assert node_states(lab) == UP, "the node itself is in the cluster"
     quorate_output(lab, 2, "group", "create", "meanwhile")
-    quorate_output(lab, 2, "node", "rebuild-member", "node3", "--wait")
-    assert voters_up(lab) == ["node1", "node2", "node3"]
+
+    def is_kept_for_study() -> bool:
+        return 8192 in [db.stat().st_size for db in database.parents[3].glob("node-3.retired-*/member/snap/db")]
+
+    until("the damaged data are set aside", is_kept_for_study, LIMIT_S)
+    until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], LIMIT_S)
     assert "store_member_fails" not in quorate_output(lab, 3, "status", "--json")
     assert "meanwhile" in groups(lab, 3)
-    kept = [folder / "member/snap/db" for folder in database.parents[3].glob("node-3.retired-*")]
-    assert 8192 in [data.stat().st_size for data in kept], "the damaged data are kept for study"
 
 
 @pytest.mark.soak

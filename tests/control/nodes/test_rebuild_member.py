@@ -9,7 +9,7 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 
 from quorate.control.nodes import pause_drain_stop as nodes
-from quorate.control.nodes.rebuild_member import node_rebuilt, rebuild_member
+from quorate.control.nodes.rebuild_member import _problems, node_rebuilt, rebuild_member
 from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.member_health import port_words
 from quorate.model import keys
@@ -132,9 +132,9 @@ async def test_rebuild_is_refused_if_the_other_members_cannot_supply_the_data(wo
     assert await refused(world, "node1") == {"member_without_vote"}
 
 
-async def test_rebuild_in_a_cluster_of_two_nodes_requires_a_light_witness(tmp_path: Path) -> None:
+async def test_rebuild_in_a_cluster_of_two_nodes_needs_both_members_or_the_witness(tmp_path: Path) -> None:
     async with faces_world(tmp_path, nodes=2) as two:
-        assert await refused(two, "node2", force=True) == {"others_too_few"}
+        assert not _problems(two.view, two.view.nodes[2].record, force=True), "both members can remove one of them"
         light = QuorumSpec(model="light_witness", kind="share", path="/mnt/w")
         reported = QuorumFact(incarnation="1.a", reached=True, record_opened=True)
         await two.put((keys.SPEC_QUORUM, light), (keys.fact(1, "quorum"), replace(reported, seen_holder=2)))

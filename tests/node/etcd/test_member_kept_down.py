@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from in_memory.data_files import write_data_file
 from in_memory.task_context import REPORT, GivenContext
 from msgspec import structs
 
@@ -147,3 +148,16 @@ async def test_slow_comparison_of_a_removed_member_neither_stops_nor_starts_the_
     assert not is_stopped(age)
     assert age.problem() == ""
     assert not list(FilePaths(tmp_path).store.glob("*.kept-down"))
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("applied", [7, 8])
+async def test_member_does_not_start_if_its_data_are_newer_than_its_log(
+    tmp_path: Path, nodes: int, applied: int
+) -> None:
+    """The files were copied while the member ran. It skipped the next entries, and had other data from then on."""
+    write_log(FilePaths(tmp_path).store / "node-1", 0xB101, 7)
+    write_data_file(FilePaths(tmp_path).store / "node-1", applied)
+    age = member_age(tmp_path, [False], nodes)
+    assert await age.may_start() == (applied == 7)
+    assert ("newer than its log" in age.problem()) == (applied == 8)

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.files.paths import flush_folder, make_folder
 
 _PAGE: Final = struct.Struct("=QHHI")
@@ -43,6 +44,15 @@ def read_applied_entry(data_dir: Path) -> int:
     """Return the number of the last log entry whose changes are in the data file. Raises UnreadableData."""
     with _opened(data_file(data_dir)) as tree:
         return int(_NUMBER.unpack_from(tree.content, tree.values(tree.bucket(b"meta"))[_APPLIED])[0])
+
+
+def is_newer_than_log(data_dir: Path) -> bool:
+    """Return True if the data file has changes that the log lacks. etcd would skip as many new entries."""
+    try:
+        end = read_log_end(data_dir)
+        return end is not None and read_applied_entry(data_dir) > end.last_entry
+    except (UnreadableLog, UnreadableData):
+        return False  # etcd reports such damage when it starts
 
 
 def copy_for_new_cluster(source: Path, target: Path) -> None:

@@ -59,8 +59,9 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
     others = view.authority.voters - {node.node}
     serving = view.voters_up() - {node.node}
     needed = max(majority_of(len(view.authority.voters)), majority_of(len(others))) if others else 1
-    if len(others) == 1 and may_go_on_alone(view, min(others)):
-        needed = 1  # with a light witness, the other node has all data and first removes this vote
+    can_leave = not view.quorum_spec.kind and node.node in view.voters_up()
+    if len(others) == 1 and (can_leave or may_go_on_alone(view, min(others))):
+        needed = 1  # the other voter has all data; it removes this vote with this member, or with a light witness
     if len(serving) < needed:
         names = ", ".join(voter_name(view, voter) for voter in sorted(serving)) or "none"
         found.append(error("others_too_few", where="node", node=node.name, needed=needed, working=names))

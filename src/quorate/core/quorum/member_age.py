@@ -27,6 +27,8 @@ class OlderLog(LocalValue):
 
     seen_by: tuple[int, ...]
     """The nodes that have seen more; empty if the database does not list the member on this disk any more."""
+    than_data: bool = False
+    """True if the member's own data file shows that the log was longer."""
 
 
 class StartLater(LocalValue):

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 SILENT_S: Final = 8.0
@@ -26,6 +26,14 @@ _CAUSE: Final = re.compile(
     r"no space left|read-only file system|input/output error|permission denied|corrupt|checksum|crc mismatch|"
     r"invalid database|panic:|fatal|unexpected fault|file size too small|failed to (?:open|recover|read)|\bEOF\b",
     re.IGNORECASE,
+)
+_DAMAGE: Final = re.compile(
+    r'^panic: |^unexpected fault address|"level":"panic"|'
+    r'"level":"fatal".*(?:corrupt|checksum|crc mismatch|invalid database|too small|\bEOF\b|\bwal: |\bsnap: )'
+)
+_NO_DAMAGE: Final = re.compile(
+    r"no space left|quota exceeded|read-only file system|input/output error|permission denied|too many open files|"
+    r"out of memory|cannot allocate|downgrade"
 )
 
 
@@ -93,6 +101,13 @@ def line_with_cause(lines: Iterable[str]) -> str:
     kept = [line.strip() for line in lines if line.strip()]
     found = next((line for line in reversed(kept) if _CAUSE.search(line)), "")
     return _words(found)[:_DETAIL_LIMIT]
+
+
+def damage_in(lines: Sequence[str]) -> str:
+    """Return the line with which etcd exited because of its files. Return "" if new files would not help."""
+    if any(map(_NO_DAMAGE.search, lines)):
+        return ""
+    return _words(next(filter(_DAMAGE.search, lines), ""))[:_DETAIL_LIMIT]
 
 
 def port_words(port: int, program: str) -> str:

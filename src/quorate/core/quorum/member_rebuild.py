@@ -7,9 +7,14 @@ the node.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Final
 
+from quorate.core.authority.messages import Heard
 from quorate.core.cluster_view import ClusterView
+from quorate.model.nodes import NodeSpec
+from quorate.model.quorum.configuration import QuorumSpec
+from quorate.model.quorum.member_log import MemberLog
 
 OTHER_MACHINE_S: Final = 60.0
 """If the former machine of a node still runs, other nodes notice it within this time (seconds)."""
@@ -32,3 +37,20 @@ def objection_to_renewal(view: ClusterView, node: int, incarnation: str, wall_s:
     if 0.0 <= wall_s - fact.record.other_machine_at_s < OTHER_MACHINE_S:
         return "another machine used the identity of this node a minute ago"
     return ""
+
+
+def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec) -> NodeSpec | None:
+    """Return the other node if every change has needed exactly its vote and that of `node` (decision 0281)."""
+    voters = {spec.node: spec for spec in nodes if spec.votes}
+    if quorum.kind or len(voters) != 2 or node not in voters or any(spec.vote_pending for spec in nodes):
+        return None
+    return next(spec for spec in voters.values() if spec.node != node)
+
+
+def can_refill(other: Heard, seen: MemberLog | None) -> bool:
+    """Return True if the only other voter can give an empty member all data. `seen` is its newest known log.
+
+    A member that still leads remembers the previous log of the empty member, and would make it exit.
+    """
+    is_complete = other.log is not None and not (seen is not None and other.log.is_older_than(seen))
+    return is_complete and not (other.silent or other.refuses or other.log_led)

@@ -343,7 +343,8 @@ PROBLEMS: Final[Messages] = {
     "store_members_disagree": Message(
         "the database member of {node!n}: {difference}",
         cause="Two members of the database have different data, and no majority can decide which data are right.",
-        remedy="start the other voters, or restore a backup",
+        remedy="start the other voters. With two voters, rebuild the member on the faulty disk: "
+        "quorate node rebuild-member NODE --force. Or restore a backup",
     ),
     "store_port_taken": Message(
         "the database member of {node!n} does not work: {why}",

@@ -189,6 +189,18 @@ class LocalMember:
         self._start(own, initial, new=not self.data_dir.exists())
         return True
 
+    async def start_empty(self, members: tuple[Member, ...]) -> None:
+        """Archive the member's data, and start it with the same id. Only safe for one of exactly two voters."""
+        self._context.send_to_sentinel(EndProcess("etcd"))
+        await asyncio.sleep(STEP_PAUSE_S)  # the sentinel may just have started it again
+        while "etcd" in self._context.processes:
+            await self._context.stepped()
+        if self.data_dir.exists():
+            log.info("database member", detail=await in_thread(archive_folder, self.data_dir, self._never_voted))
+        self._on_archived()
+        own = self._context.own_spec()
+        self._start(own, self._initial(own, members), new=False)
+
     def _peer(self, spec: NodeSpec) -> str:
         return f"{spec.fabric_address}:{spec.peer_port}"
 
@@ -259,6 +271,7 @@ class LocalMember:
         if mine is None and self.data_dir.exists():
             return await self._archive_folder() if self._missed >= MAX_MISSED else ""
         if mine is None and not spec.vote_pending:
+            self._on_archived()  # also if the directory was lost
             await self._withdraw_rebuild_request()
         if not self._may_vote(members):
             return "this node should have no vote"

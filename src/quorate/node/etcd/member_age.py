@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.etcd.data_file import is_newer_than_log
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.core.authority.messages import Heard
@@ -77,6 +78,8 @@ class MemberAge:
         self._seen_file = seen_file = context.file_paths.seen_logs
         self.stopped: OlderLog | LogAhead | DifferentData | None = None
         """Why the member must not run until it has been rebuilt. None if the member may run."""
+        self.damage = ""
+        """Why the member cannot start with its files. Empty if no damage is known."""
         self._is_ahead = is_ahead
         self._is_listed = is_listed
         self._blocked_file = blocked_member_file(data_dir)
@@ -97,7 +100,26 @@ class MemberAge:
     @property
     def own_log(self) -> MemberLog | None:
         """The log of this node's member, if its data can be used."""
-        return None if isinstance(self.stopped, DifferentData) else self._own
+        return None if self.is_damaged else self._own
+
+    @property
+    def is_damaged(self) -> bool:
+        """True if the member's files are broken, or have wrong values."""
+        return bool(self.damage) or isinstance(self.stopped, DifferentData)
+
+    @property
+    def needs_rebuild(self) -> bool:
+        """True if the member cannot run, and has no changes that a person must look at first."""
+        return not isinstance(self.stopped, LogAhead) and (self.is_damaged or self.stopped is not None)
+
+    def seen_of(self, node: int) -> MemberLog | None:
+        """Return the newest log position that this node has seen of another node's member."""
+        return self._seen.get(node)
+
+    def damaged(self, what: str) -> None:
+        """Note that the member cannot start with its files. Other nodes must not take them for the newest data."""
+        self.damage = what
+        self._context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
 
     async def may_start(self) -> bool:
         """Return True if the member may start with the data on its disk, as far as the other voters know."""
@@ -105,6 +127,7 @@ class MemberAge:
         return await self._check_disk(removals) and removals == self._removals
 
     async def _check_disk(self, removals: int) -> bool:
+        is_torn = await in_thread(is_newer_than_log, self._data_dir)
         try:
             log_end = await in_thread(read_log_end, self._data_dir)
             if removals != self._removals:
@@ -112,7 +135,9 @@ class MemberAge:
             self._own = log_end
         except UnreadableLog as problem:
             log.warning("database member", detail=f"the age of the data on this disk is not known: {problem}")
-        blocked_reason = load_blocked_reason(self._blocked_file)
+        blocked_reason: OlderLog | LogAhead | DifferentData | None = load_blocked_reason(self._blocked_file)
+        if blocked_reason is None and is_torn:
+            blocked_reason = OlderLog((), than_data=True)
         if blocked_reason is not None:
             await self._block_member(blocked_reason)
             return False
@@ -198,7 +223,7 @@ class MemberAge:
         counts an entry a moment before it has written the entry.
         """
         before, self._last_progress = self._last_progress, MemberLog(f"{member:x}", last_entry)
-        self._led = led
+        self._led, self.damage = led, ""
         if before is not None and before.member == self._last_progress.member:
             self._own = before
             self._seen[self._node] = before
@@ -215,6 +240,8 @@ class MemberAge:
         match self.stopped:
             case None:
                 return ""
+            case OlderLog(than_data=True):
+                return "its data file is newer than its log: the files were copied while the member ran"
             case OlderLog(seen_by=()):
                 return "its disk has the data of a removed database member: a copy or a snapshot was restored"
             case OlderLog(seen_by=(self._node,)):
@@ -240,6 +267,7 @@ class MemberAge:
     def member_removed(self) -> None:
         """Forget the former member, because it was removed from etcd and its folder was archived."""
         self._removals += 1
+        self.damage = ""
         self._blocked_file.unlink(missing_ok=True)
         self.stopped, self._own, self._last_progress, self._led = None, None, None, False
         self._compared = True  # the changes that this node had read are no longer on its disk

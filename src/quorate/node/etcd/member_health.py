@@ -22,13 +22,21 @@ from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.member_timings import is_changing, wanted_election_ms
 from quorate.core.quorum.member_age import LogAhead, OlderLog
-from quorate.core.quorum.member_health import MemberHealth, compare_data, durations, line_with_cause, port_words
+from quorate.core.quorum.member_health import (
+    MemberHealth,
+    compare_data,
+    damage_in,
+    durations,
+    line_with_cause,
+    port_words,
+)
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberFact
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
+from quorate.node.etcd.member import member_name
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.port_check import PortCheck
 from quorate.node.log import log
@@ -93,6 +101,8 @@ class MemberHealthTask:
         self._log = context.file_paths.log / "etcd.log"
         self._old_log_bytes: int | None = None
         """The size of the log at the first check, or when the member last worked. Earlier lines explain no failure."""
+        self._silent_from: int | None = None
+        """The size of etcd's log file when the member stopped answering. One crash does not prove damage."""
 
     async def run(self) -> None:
         """Check this node's database member every `CHECK_INTERVAL_S`."""
@@ -116,6 +126,7 @@ class MemberHealthTask:
             await self._check_learner(endpoint := own.client_url)
         elif not endpoint:
             self._health.forget()
+            self._silent_from = None
             self._differs, self._disagrees = "", ""
         elif self._age.stopped is not None:
             self._differs = self._age.problem()
@@ -129,6 +140,7 @@ class MemberHealthTask:
                 status = await self._etcd_client.status(endpoint)
                 if status.leader and pid == self._pid:
                     self._answers, self._answered_at = (*answers[-1:], revision), self._now()
+                self._silent_from = None
                 self._age.looked(status.header.member_id, status.raftIndex, led=bool(status.leader))
                 self._health.looked(self._now(), answered=True)
                 if self._now() >= self._compare_at:
@@ -136,10 +148,23 @@ class MemberHealthTask:
                 await self._measure(endpoint)
             except (NotSent, NoAnswer):
                 self._health.looked(self._now(), answered=False)
+                await self._look_for_damage()
             except EtcdError:
                 self._health.looked(self._now(), answered=True)  # the member refuses, for example without a leader
         fails = self._health.fails(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
+
+    async def _look_for_damage(self) -> None:
+        file_paths = self._context.file_paths
+        size = await in_thread(_size, self._log)
+        self._silent_from = size if self._silent_from is None else min(size, self._silent_from)
+        if not self._health.fails(self._now()) or self._has_read_more() or self._age.damage:
+            return
+        if not (file_paths.store / member_name(self._node)).exists():
+            self._age.damaged("its data directory is missing")
+        elif damage := damage_in(await in_thread(_tail, self._log, self._silent_from)):
+            self._silent_from = None
+            self._age.damaged(damage)
 
     async def _check_learner(self, endpoint: str) -> None:
         """Note if the member that waits for its vote answers. Otherwise the status would promise this vote for ever."""

@@ -1,6 +1,6 @@
-"""Rebuild this node's database member automatically, if it does not run because of an older disk (decision 0130).
+"""Rebuild this node's database member automatically, if it is damaged or has an older disk (decisions 0130, 0281).
 
-A member with an older disk has no data that the other members lack. So if all other voters are up and have the same
+Such a member has no data that the other members lack. So if all other voters are up and have the same
 data, no operator needs to check the data first. In every other case, an operator must rebuild the member with `quorate
 node rebuild-member`.
 """
@@ -11,38 +11,77 @@ import importlib
 from typing import TYPE_CHECKING, Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.core.quorum.member_age import OlderLog
-from quorate.core.quorum.member_rebuild import objection_to_renewal
+from quorate.core.quorum.member_rebuild import can_refill, objection_to_renewal, only_other_voter
+from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
+from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_age import MemberAge
+from quorate.node.etcd.temporary_member import listed_by
 from quorate.node.log import log
+from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 if TYPE_CHECKING:
     from quorate.control.execution.context import Context
 
 CHECK_INTERVAL_S: Final = 1.0
+LISTED_LIMIT_S: Final = 5.0
+DAMAGE_PAUSE_S: Final = 3600.0
+"""A member that is damaged again within this time stays down until then: its disk is probably broken."""
 
 
 class MemberRebuild:
-    """Rebuilds this node's database member automatically if its disk is older."""
+    """Rebuilds this node's database member automatically if its data cannot be used."""
 
-    def __init__(self, context: NodeContext, age: MemberAge, api: Context) -> None:
+    def __init__(self, context: NodeContext, age: MemberAge, api: Context, member: LocalMember) -> None:
         """Prepare the rebuild. `api` gives commands access to this node."""
         self._context = context
         self._api = api
         self._view = context.view
         self._age = age
+        self._member = member
         self._why = ""
+        self._pauses_until = 0.0
 
     async def run(self) -> None:
         """Check once a second if the member must be rebuilt. Never returns."""
         while True:
             await self._context.rest(CHECK_INTERVAL_S)
-            asked = self._view.node_intent(self._context.node).rebuild
-            if isinstance(self._age.stopped, OlderLog) and not asked and await self._may_rebuild():
-                await self._request_rebuild()
+            await self.check(boot_time_s())
+
+    async def check(self, now: float) -> None:
+        """Begin a rebuild if it is needed and safe."""
+        context, is_damaged = self._context, self._age.is_damaged
+        if not self._age.needs_rebuild or (is_damaged and now < self._pauses_until):
+            return
+        if (other := only_other_voter(context.node, context.nodes(), context.quorum_spec)) is not None:
+            has_begun = await self._refill_from(other)
+        else:
+            asked = self._view.node_intent(context.node).rebuild
+            has_begun = not asked and await self._may_rebuild() and await self._request_rebuild()
+        if has_begun and is_damaged:
+            self._pauses_until = now + DAMAGE_PAUSE_S
+
+    @property
+    def _problem(self) -> str:
+        return self._age.problem() or self._age.damage
+
+    async def _refill_from(self, other: NodeSpec) -> bool:
+        """Start the member again without data. One voter of two cannot remove the other, but it has every change."""
+        context = self._context
+        urls = {context.own_spec().peer_url, other.peer_url}
+
+        def is_safe() -> bool:
+            heard = (one for one in context.heard() if one.peer.node == other.node)
+            return self._age.needs_rebuild and any(can_refill(one, self._age.seen_of(other.node)) for one in heard)
+
+        members = await listed_by(context.file_paths, other, urls, LISTED_LIMIT_S) if is_safe() else ()
+        if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():
+            return False
+        log.warning("database member", detail=f"the database member is being rebuilt: {self._problem}")
+        await self._member.start_empty(members)
+        return True
 
     async def _may_rebuild(self) -> bool:
         """Return True if nothing forbids the rebuild, and all other voters have the same data."""
@@ -70,7 +109,7 @@ class MemberRebuild:
                 return False
         return len(digests) == 1
 
-    async def _request_rebuild(self) -> None:
+    async def _request_rebuild(self) -> bool:
         """Request the rebuild of this node's member, as `quorate node rebuild-member` does.
 
         The change names this node as its author.
@@ -82,10 +121,11 @@ class MemberRebuild:
         from quorate.schema.nodes import RebuildRequest
 
         name, request = self._view.nodes[self._context.node].record.name, RebuildRequest(force=True)
-        change_context = executor.new_change_context(self._api, name, self._age.problem())
+        change_context = executor.new_change_context(self._api, name, self._problem)
         try:
             await executor.execute(self._api, lambda view, at: rebuild_member(view, name, request, at), change_context)
         except (executor.TemporarilyRefused, executor.ChangeOutcomeUnknown, Refused) as problem:
             log.warning("database member", detail=f"the database member is not rebuilt yet: {problem}")
-        else:
-            log.warning("database member", detail=f"the database member is being rebuilt: {self._age.problem()}")
+            return False
+        log.warning("database member", detail=f"the database member is being rebuilt: {self._problem}")
+        return True

@@ -51,15 +51,15 @@ async def settled_members(
         await asyncio.sleep(pause_s)
 
 
-async def listed_by(file_paths: FilePaths, own: NodeSpec, needed: Iterable[str], limit_s: float) -> tuple[Member, ...]:
-    """Return all members of the database, as this node's own member lists them.
+async def listed_by(file_paths: FilePaths, node: NodeSpec, needed: Iterable[str], limit_s: float) -> tuple[Member, ...]:
+    """Return all members of the database, as the member of this node lists them.
 
     Return nothing if this list still changes after `limit_s`.
     """
     async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
         try:
             async with asyncio.timeout(limit_s):
-                return await settled_members(lambda: peers.members(own.peer_url), needed)
+                return await settled_members(lambda: peers.members(node.peer_url), needed)
         except TimeoutError:
             return ()
 

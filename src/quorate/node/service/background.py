@@ -13,7 +13,6 @@ from quorate.model.records import Snapshot, WatchBatch
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.member_health import MemberHealthTask
-from quorate.node.etcd.member_rebuild import MemberRebuild
 from quorate.node.etcd.port_check import PortCheck
 from quorate.node.keys.certificate_renewal import CertificateRenewalTask
 from quorate.node.keys.key_replacement import KeyReplacementTask
@@ -115,7 +114,6 @@ class BackgroundTasks:
             lambda: self.local_copy.older_database is not None,
             full_disks=lambda: self.disk_space.full,
         )
-        self.member_rebuild = MemberRebuild(context, self.member_age, api)
         self.peer_reachability = PeerReachabilityTask(context)
         self.retention = RetentionTask(context)
         self.incidents = IncidentTask(context)
@@ -182,7 +180,6 @@ class BackgroundTasks:
             "networks": self.networks.run,
             "resource types": self.types.run,
             "compaction": self.compaction.run,
-            "member rebuild": self.member_rebuild.run,
             "disk space": self.disk_space.run,
             "peer reachability": self.peer_reachability.run,
             "retention": self.retention.run,

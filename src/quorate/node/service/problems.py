@@ -79,7 +79,9 @@ class NodeProblems(LocalValue):
             context.heard(),
             nodes=[spec.node for spec in nodes],
             voters=voters,
-            is_blocked=age.stopped is not None or self.light.has_forbidden_start,
+            is_blocked=age.stopped is not None
+            or self.light.has_forbidden_start
+            or (age.is_damaged and any(one.log and not one.silent for one in context.heard())),
         )
         if forcing is not None and lease_over and not lost:
             remedy = f"{remedy}. {remedy_by_force(forcing, nodes)}"

@@ -21,6 +21,7 @@ from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import LocalMember
+from quorate.node.etcd.member_rebuild import MemberRebuild
 from quorate.node.etcd.member_timings import MemberTimingsTask
 from quorate.node.etcd.member_version import MemberVersionTask
 from quorate.node.etcd.voters import VoterTask
@@ -124,6 +125,7 @@ class Service:
         self._member = LocalMember(
             context, may_vote=self._votes.may_vote, may_start=age.may_start, on_archived=age.member_removed
         )
+        self._rebuild = MemberRebuild(context, age, api, self._member)
         reactions = Reactions(
             context,
             run_loop=run_loop,
@@ -179,6 +181,7 @@ class Service:
                 run_loop.spawn(work, name)
             run_loop.supervise("link wait", self._links.run)
             run_loop.supervise("member", self._member.run)
+            run_loop.supervise("member rebuild", self._rebuild.run)
             run_loop.supervise("member timings", MemberTimingsTask(self.context, self._member).run)
             run_loop.supervise("member version", MemberVersionTask(self.context, self._member).run)
             run_loop.supervise("votes", self._votes.run)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from quorate.adapters.etcd.data_file import data_file
+from quorate.adapters.etcd.data_file import data_file, is_newer_than_log
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
@@ -108,9 +108,9 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
 
 
 def _seed(data: Path, own: NodeSpec) -> Path | None:
-    """Return the newest complete data of a node that has given up its vote."""
+    """Return the newest complete data of a node that has given up its vote, or whose log is incomplete."""
     if own.votes or not own.weight:
-        return None
+        return data if is_newer_than_log(data) else None
     folders = [*archived_folders(data), *(() if never_voted_file(data).exists() else (data,))]
     return next((folder for folder in reversed(folders) if data_file(folder).exists()), None)
 

@@ -17,6 +17,7 @@ from typing import Final
 
 from quorate.adapters import pki
 from quorate.adapters.etcd.client import EtcdClient
+from quorate.adapters.etcd.data_file import is_newer_than_log
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
@@ -211,6 +212,11 @@ class WitnessedCluster:
         if own is None:  # the witness host stopped while it created the member, or the log was deleted
             self._log_once(
                 f"database member {member:x} has a folder without a log; this witness host needs a new member"
+            )
+            return False
+        if await in_thread(is_newer_than_log, self._folder.data(member)):
+            self._log_once(
+                f"the data of member {member:x} are newer than its log; this witness host needs a new member"
             )
             return False
         loop = asyncio.get_running_loop()

@@ -1,0 +1,114 @@
+"""A member with damaged or badly copied files gets its data from the others, or the status names the way out."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from promises import check_nothing_lost
+from real_nodes.forcing import LIMIT_S, force_as_told, start, until_status_says, until_voting
+from real_nodes.made_labs import group_names, on_loopback, quorate_output, shown
+from real_nodes.own_member import file_paths
+from real_nodes.under_watch import Cluster, until
+
+from quorate.adapters.etcd.data_file import data_file, read_applied_entry
+from quorate.adapters.etcd.log_end import read_log_end
+from quorate.lab.cluster import Lab
+from quorate.lab.scenario import Scenario
+from quorate.model.base import encode
+from quorate.node.etcd.member import archived_folders
+from quorate.node.etcd.member_age import BlockedMember, blocked_member_file, load_seen
+
+pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+
+
+def data_of(lab: Lab, node: int) -> Path:
+    return file_paths(lab, node).store / f"node-{node}"
+
+
+def check_all_have(lab: Lab, group: str, *nodes: int) -> None:
+    until_voting(lab, *nodes)
+    for node in nodes:
+        check_nothing_lost({group} - group_names(shown(lab, "group", "list", on=node)))
+
+
+def last_entry(data: Path) -> int:
+    end = read_log_end(data)
+    assert end is not None
+    return end.last_entry
+
+
+def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
+    with on_loopback("d-damaged", 2) as lab:
+        cluster = Cluster(Scenario(lab, lambda _: None))
+        cluster.scenario.bring_up()
+        quorate_output(lab, 2, "group", "create", "kept")
+        before = {node: cluster.lease(node) for node in ("node1", "node2")}
+        lab.freeze(2, "etcd")
+        os.truncate(data_file(data_of(lab, 2)), 8192)
+        lab.kill(2, ["etcd"])
+        until("the damaged data are set aside", lambda: bool(archived_folders(data_of(lab, 2))), LIMIT_S)
+        until("changes work", lambda: bool(shown(lab, "group", "set", "kept", "description=x")), LIMIT_S)
+        check_all_have(lab, "kept", 1, 2)
+        quorate_output(lab, 1, "node", "rebuild-member", "node1", "--force", "--wait")
+        check_all_have(lab, "kept", 1, 2)
+        for node, lease in before.items():
+            now = cluster.lease(node)
+            assert (now.incarnation_hash, now.suspended_s) == (lease.incarnation_hash, lease.suspended_s)
+        lab.power_off(1)
+        with next(data_of(lab, 1).glob("member/wal/*.wal")).open("r+b") as log:
+            log.seek(2000)
+            log.write(b"damage" * 100)
+        start(lab, 1)
+        check_all_have(lab, "kept", 1, 2)
+
+
+@pytest.mark.parametrize("nodes", [(1,), (1, 2)], ids=["only-voter", "pair"])
+def test_member_whose_files_were_copied_while_it_ran_skips_no_change(nodes: tuple[int, ...], tmp_path: Path) -> None:
+    with on_loopback("d-copied", len(nodes)) as lab:
+        Scenario(lab, lambda _: None).bring_up()
+        data = data_of(lab, 1)
+        shutil.copytree(data / "member/wal", tmp_path / "wal")
+        quorate_output(lab, 1, "group", "create", "kept")
+        written = last_entry(data)
+        quorate_output(lab, 1, "group", "create", "later")
+        until("the data file has the change", lambda: read_applied_entry(data) >= written, LIMIT_S)
+        for node in nodes:
+            lab.power_off(node)
+            file_paths(lab, node).seen_logs.unlink(missing_ok=True)  # no node has noted the newest entries
+        shutil.copytree(tmp_path / "wal", data / "member/wal", dirs_exist_ok=True)
+        start(lab, 1)
+        until_status_says(lab, 1, "its data file is newer than its log")
+        if len(nodes) == 1:
+            force_as_told(lab, asked=1, on=1)
+        start(lab, *nodes[1:])
+        check_all_have(lab, "kept", *nodes)
+
+
+def test_quorum_is_forced_if_both_the_older_and_the_newer_member_are_kept_down(tmp_path: Path) -> None:
+    """The older member elected a leader just before it stopped. The test sets the result of that race."""
+    with on_loopback("d-blocked", 3) as lab:
+        Scenario(lab, lambda _: None).bring_up()
+        lab.power_off(3)
+        lab.power_off(1)
+        copy = shutil.copytree(data_of(lab, 1), tmp_path / "copy")
+        start(lab, 1)
+        until_voting(lab, 1, 2)
+        quorate_output(lab, 2, "group", "create", "kept")
+        seen = file_paths(lab, 2).seen_logs
+        until(
+            "node2 has seen more",
+            lambda: 1 in load_seen(seen) and load_seen(seen)[1].last_entry > last_entry(copy),
+            LIMIT_S,
+        )
+        lab.power_off(1)
+        lab.power_off(2)
+        shutil.rmtree(data_of(lab, 1))
+        shutil.move(copy, data_of(lab, 1))
+        blocked_member_file(data_of(lab, 2)).write_bytes(encode(BlockedMember(ahead_of=(1,))))
+        start(lab, 2, 1, 3)
+        until_status_says(lab, 1, "its disk is older")
+        force_as_told(lab, asked=1, on=2)
+        check_all_have(lab, "kept", 1, 2, 3)
