@@ -191,7 +191,6 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
 @pytest.mark.conformance("ND-17")
 def test_coordinator_can_be_evicted_but_the_last_node_cannot(lab: Lab) -> None:
     without_node3(lab)
-    quorate_output(lab, 1, "cluster", "set", "lease_ms=5000")  # new keys restart the only member (weaknesses.md)
     run_program(lab, "kept", "/bin/sleep 86393.5", "--preferred", "node1", resource="kept")
     quorate_output(lab, 1, "node", "evict", "node1", "--wait")  # node1 is the coordinator, and evicts itself
     assert node_states(lab, 2) == {"node2": "up"}

@@ -9,7 +9,7 @@ from in_memory.commands_run import Command, make_group, refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.cluster import properties as cluster
-from quorate.control.cluster.replace_keys import interruption_by_new_keys, replace_keys
+from quorate.control.cluster.replace_keys import replace_keys
 from quorate.control.cluster.stop_and_destroy import destroy_cluster, stop_cluster
 from quorate.control.execution.executor import execute_with_snapshot, new_change_context
 from quorate.control.execution.wait import node_evicted
@@ -64,10 +64,10 @@ async def test_new_keys_warn_if_the_groups_of_a_node_without_others_may_be_inter
     assert not (await run(world, replace_keys)).warnings
     await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released")))
     assert not (await run(world, replace_keys)).warnings
-    leaves = interruption_by_new_keys(world.view, without=3)
-    assert [problem.code for problem in leaves] == ["groups_restart_with_new_keys"]
     await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released")))
     assert [problem.code for problem in (await run(world, replace_keys)).warnings] == ["groups_restart_with_new_keys"]
+    await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.a", lease_ms=5000)))
+    assert not (await run(world, replace_keys)).warnings
 
 
 async def test_status_reports_a_waiting_eviction_and_resuming_the_node_cancels_it(world: NodeInMemory) -> None:

@@ -129,8 +129,9 @@ class Cluster:
         No group is taken from a node that has its lease. So a fault that began before this call has not cost these
         nodes their groups. On a slow machine the renewals come later, and this waits longer.
         """
-        wanted_s = boot_time_s() + self.timings.takeover_bound_s + self.timings.lease_s
         before = {node: self.lease(node) for node in nodes}
+        ends_s = (boot_time_s() + self.timings.lease_s, *(lease.lease_until_s for lease in before.values()))
+        wanted_s = max(ends_s) + self.timings.takeover_bound_s  # a node that is alone has a longer lease
 
         def is_renewed(node: str) -> bool:
             now = self.lease(node)

@@ -7,6 +7,9 @@ import os
 import subprocess
 from pathlib import Path
 
+from real_nodes.made_labs import quorate_output
+from real_nodes.under_watch import until
+
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
 from quorate.runtime.own_programs import python_module
@@ -36,6 +39,20 @@ class Witness:
             self._process = subprocess.Popen(
                 command, env=self._environment, stdout=log, stderr=log, start_new_session=True
             )
+
+    def get_vote(self) -> None:
+        """Join the cluster, start, and wait for the vote."""
+        token = quorate_output(self._lab, 1, "token", "create", "--witness", "--quiet").strip()
+        self.run("join", token, "--address", self.address, "--port", "7422").check_returncode()
+        self.start()
+        until("the witness host waits", lambda: self.state() == "waiting", LIMIT_S)
+        self.use()
+
+    def use(self) -> None:
+        """Make this host the quorum resource."""
+        quorate_output(
+            self._lab, 1, "quorum", "set", "node_and_disk_majority", "--witness", f"{self.address}:7422", "--wait"
+        )
 
     def stop(self) -> None:
         if self._process is not None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
 from quorate.control.execution.wait import Condition, Outcome
+from quorate.core.authority.lease_alone import ALONE_LEASE_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_title
 from quorate.model import keys
@@ -34,20 +35,16 @@ def replace_keys(view: ClusterView, change_context: ChangeContext) -> Change[Cha
     change = Change(
         (guard(keys.KEY_CHANGE, known),),
         (put(keys.KEY_CHANGE, begun),),
-        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(interruption_by_new_keys(view))),
+        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_interruption_by_new_keys(view))),
     )
     return audited(change, change_context, "replace keys", "cluster")
 
 
-def interruption_by_new_keys(view: ClusterView, *, without: int = 0) -> list[Problem]:
-    """Return a warning if groups may be interrupted when the shared keys are replaced. `without` is a node that leaves.
-
-    Each member of the database must restart to refuse the old keys. Meanwhile, the acknowledgements of other nodes
-    renew the lease of its node. A node without others can lose its lease.
-    """
-    up = [node for node in view.authority.up() if node != without]
-    runs = any(known.record.owner in {*up, without} for known in view.assignments.values())
-    if len(up) != 1 or not runs:
+def _interruption_by_new_keys(view: ClusterView) -> list[Problem]:
+    """Return a warning if a node is alone without the longer lease, which version 1.0 does not take."""
+    up = list(view.authority.up())
+    runs = any(known.record.owner in up for known in view.assignments.values())
+    if len(up) != 1 or not runs or view.authority.members[up[0]].record.lease_ms >= 1000 * ALONE_LEASE_S:
         return []
     return [warning("groups_restart_with_new_keys", where="cluster", node=view.nodes[up[0]].record.name)]
 

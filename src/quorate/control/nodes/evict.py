@@ -6,7 +6,6 @@ coordinator removes the node's vote, its member of the database and its records 
 
 from __future__ import annotations
 
-from quorate.control.cluster.replace_keys import interruption_by_new_keys
 from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
 from quorate.control.execution.lookup import find_node, require
@@ -47,7 +46,6 @@ def evict_node(
         raise Refused(problems)
     if view.cluster_certificate is not None and view.cluster_certificate.record.from_site:
         problems.append(warning("site_certificate_known", where="certificate"))
-    problems += interruption_by_new_keys(view, without=node.node)
     problems += blocked_unit_warnings(view, node.name)
     eviction = Eviction(
         id=known.id if known is not None else change_context.audit_id,

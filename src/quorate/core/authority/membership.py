@@ -19,6 +19,7 @@ from quorate.core.authority.compose_order import Duties, compose
 from quorate.core.authority.coordinator_handover import LASTING_SUSPICIONS, Handover
 from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.lease_alone import LeaseAlone
 from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.messages import Order, Peer, Renewal, Report
 from quorate.core.authority.patience import Patience
@@ -121,6 +122,7 @@ class Membership:
         )
         self._duties = self._new_duties(now)
         self._patience = patience()
+        self.alone = LeaseAlone()
         self._new_lease_change = lease_change
         self._lease_change = lease_change(timings.lease_times)
         self._order = Order(serial=0)
@@ -200,7 +202,7 @@ class Membership:
         # A node that cannot get a lease any more must not clear a suspicion: nobody would take its groups over.
         if up and not (self.leaving or self.gives_up or report.is_ending):
             renew(context, leads=leads, proved_at=self._proved_at)
-            self._lease_change.step(context, self.timings.lease_times, self._order)
+            self._lease_change.step(context, self.alone.wanted(context, self.timings.lease_times), self._order)
             context.timings = self.timings_in_use
             if leads:
                 self._lead(context, silent)

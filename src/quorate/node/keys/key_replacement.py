@@ -18,6 +18,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
 from quorate.core.authority.authority_view import Known
+from quorate.core.authority.lease_alone import ALONE_LEASE_S, depends_on_database
 from quorate.core.key_replacement import (
     KeysContradict,
     age,
@@ -182,7 +183,7 @@ class KeyReplacementTask:
         held = await in_thread(key_files.read_keys, self._folder)
         if change.node_in_turn == self._node and not held.key_progress.has_taken(change):
             after = await self._keys_after_step(held, change)
-            if after is None:
+            if after is None or not self._lease_outlasts_restart():
                 return
             await self._use(held, after)
             held = after
@@ -193,6 +194,13 @@ class KeyReplacementTask:
                 guard(key, reported),
             ]
             await self._store.commit(guards, [Put(key, encode(held.key_progress))])
+
+    def _lease_outlasts_restart(self) -> bool:
+        """Return False until the longer lease is in force, if this node needs one. The database gives it at once."""
+        report = self._context.report
+        if report is None or not depends_on_database(self._view.authority):
+            return True
+        return report.lease_until - report.now > ALONE_LEASE_S / 2
 
     async def _take_missed_step(self, known: Known[KeyChange]) -> None:
         """Take the steps that this node has missed, although the database says that all nodes have taken them.

@@ -299,6 +299,8 @@ class ServiceDecisions:
         self._common_outage.note(self.view, report)
         note_suspended(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
+        key_change = self.view.key_change
+        self.membership.alone.members_restart = key_change is not None and key_change.record.step != "done"
         step = self.membership.step(now, self.view.authority, report, busy)
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
