@@ -69,3 +69,7 @@ async def test_replaced_database_is_not_read(tmp_path: Path) -> None:
 def test_force_is_not_proposed_beside_a_working_database_or_to_the_only_voter() -> None:
     assert way_to_force(1, None, last_voter(7, 7).heard(), nodes=(1, 2, 3), voters=frozenset({3})) is None
     assert way_to_force(1, None, (), nodes=(1, 2, 3), voters=frozenset({1})) is None
+
+
+def test_force_is_not_proposed_on_a_node_without_data() -> None:
+    assert way_to_force(1, None, (), nodes=(1, 2), voters=frozenset({2}), has_data=False) is None

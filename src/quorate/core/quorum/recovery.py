@@ -42,19 +42,23 @@ def way_to_force(
     nodes: Collection[int],
     voters: frozenset[int],
     is_blocked: bool = False,
+    has_data: bool = True,
 ) -> Forcing | None:
     """Return how to go on with the newest data that are left; None if quorum should not be forced.
 
-    `log` is that of this node's member, and `is_blocked` is True if this member cannot start.
+    `log` is that of this node's member, and `is_blocked` is True if this member cannot start. `has_data` is
+    False if this node has no data directory with which quorum could be forced.
     """
     present = {one.peer.node: one for one in heard if not one.silent}
     absent = frozenset(nodes) - {node, *present}
-    if any(one.log_led for one in present.values()) or voters <= {QUORUM_VOTER}:
+    if any(one.log_led or one.acting for one in present.values()) or voters <= {QUORUM_VOTER}:
         return None
     if not is_blocked and (not absent or voters == {node}):
         return None
     logs = {node: log} | {other: one.log for other, one in present.items()}
     entries = {other: found.last_entry for other, found in sorted(logs.items()) if found is not None}
+    if not entries and not has_data:
+        return None
     newest = max(entries, key=entries.__getitem__, default=node)
     # Another node may know other voters than this one.
     return Forcing(newest, absent, (voters | (absent if newest == node else frozenset(nodes))) - {newest})

@@ -271,6 +271,7 @@ class LocalMember:
         if mine is None and self.data_dir.exists():
             return await self._archive_folder() if self._missed >= MAX_MISSED else ""
         if mine is None and not spec.vote_pending:
+            self._is_abandoned = False
             self._on_archived()  # also if the directory was lost
             await self._withdraw_rebuild_request()
         if not self._may_vote(members):
@@ -326,7 +327,6 @@ class LocalMember:
             return "this node's database member was removed from the cluster, so its process is ended"
         self._ended = False
         message = await in_thread(archive_folder, self.data_dir, self._never_voted)
-        self._is_abandoned = False
         self._on_archived()
         return message
 

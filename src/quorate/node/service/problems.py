@@ -79,6 +79,7 @@ class NodeProblems(LocalValue):
             context.heard(),
             nodes=[spec.node for spec in nodes],
             voters=voters,
+            has_data=bool(own.weight) and not age.is_damaged and context.file_paths.store.exists(),
             is_blocked=age.stopped is not None
             or self.light.has_forbidden_start
             or (age.is_damaged and any(one.log and not one.silent for one in context.heard())),
