@@ -52,6 +52,7 @@ def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() ->
         change_and_shut_down(lab, 1, 2)
         three.cli(3, "group", "create", "by-3")
         copy = seen_from_here(lab, 3) / "copy.tar"
+        until("node3 has a local copy", copy.exists, LIMIT_S)
         until("node3 has copied it", lambda: "by-3" in str(read_archive(read_backup(copy), "").entries), LIMIT_S)
         shut_down(lab, 3)
         start(lab, 1, 2)
