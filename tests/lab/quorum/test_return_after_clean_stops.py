@@ -14,7 +14,6 @@ from real_nodes.made_labs import group_names, namespaced, on_loopback, quorate_o
 from real_nodes.under_watch import Cluster, until
 from real_nodes.witness_hosts import Witness
 
-from quorate.adapters.backup_files import read_backup
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.probes.probing import probing
@@ -53,7 +52,7 @@ def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() ->
         three.cli(3, "group", "create", "by-3")
         copy = seen_from_here(lab, 3) / "copy.tar"
         until("node3 has a local copy", copy.exists, LIMIT_S)
-        until("node3 has copied it", lambda: "by-3" in str(read_archive(read_backup(copy), "").entries), LIMIT_S)
+        until("node3 has copied it", lambda: "by-3" in str(read_archive(copy.read_bytes(), "").entries), LIMIT_S)
         shut_down(lab, 3)
         start(lab, 1, 2)
         until_status_says(lab, 2, "waits for node3, which had the only vote")
