@@ -200,5 +200,7 @@ def test_forced_node_forms_only_after_a_returned_coordinator_has_given_up() -> N
     world.write(keys.COORDINATOR, CoordinatorRecord(node=2, epoch=forced_epoch(3, 5000.0)))
     world.heard = (Heard(Peer(2, "2.a"), 4, up=True, acting=True, silent=False),)
     assert not world.step(1.0) + world.step(1.0)
-    world.heard = (world.heard[0]._replace(acting=False),)
+    world.heard = (world.heard[0]._replace(up=False, acting=False),)
+    assert not world.step(1.0) + world.step(1.0), "its resources are still ending"
+    world.heard = (world.heard[0]._replace(ended="2.a"),)
     assert world.step(1.0) + world.step(1.0)

@@ -38,6 +38,7 @@ from quorate.core.fencing.required_proof import required_level
 from quorate.core.membership.admission_rules import is_needed
 from quorate.core.membership.quarantine import failures_of, quarantine
 from quorate.core.membership.versions import software_of
+from quorate.core.network.blocked_heartbeats import possibly_down
 from quorate.core.reasons import cause_sentence, in_words, node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
@@ -78,7 +79,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
     intent = view.node_intent(node)
     if intent.stopping:
         return "stopping"
-    if node in view.lapsed_nodes:
+    if node in view.lapsed_nodes and node not in possibly_down(view):  # there, *down* would promise a takeover
         return "joining" if node in view.authority.joins else "down"
     if intent.drain and _owns_wanted(view, node):
         return "draining"

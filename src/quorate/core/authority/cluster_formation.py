@@ -48,6 +48,7 @@ class Formation:
         self._left_alone_until = 0.0
         """Until when this node does not suspect the recorded coordinator again, because it cleared a suspicion."""
         self._count = 0
+        self._replaced: set[Peer] = set()
         self._noted_waiting = False
         self.acknowledges_nobody = False
         """True if this node acknowledges no other node, because it wants to form the cluster (rules 5 and 13)."""
@@ -82,9 +83,11 @@ class Formation:
         coordinator = view.coordinator
         self._settle(context)
         leading = [h for h in context.report.heard if h.acting and not h.silent and h.epoch >= view.epoch]
-        # After a forced quorum, a lost node may be back first. It stops its groups as soon as it hears this node.
-        leading += [h for h in on_older_timeline(view.epoch, context.report.heard) if h.acting]
-        if leading or (coordinator is not None and coordinator.record.node in awaited):
+        if (
+            self._hears_replaced_cluster(context)
+            or leading
+            or (coordinator is not None and coordinator.record.node in awaited)
+        ):
             self.reset(now)
             return
         quiet_until = self.quiet_since + context.timings.suspicion_s
@@ -121,6 +124,17 @@ class Formation:
             self._commit(context, old, proof, boot_id, "proof")
             return
         self._suspect_and_wait(context, old, boot_id)
+
+    def _hears_replaced_cluster(self, context: StepContext) -> bool:
+        """Return True while a node that was confirmed as off for a forced quorum may still run resources.
+
+        Such a node can be back first. It ends its resources when it hears this node, which takes a while.
+        """
+        heard = context.report.heard
+        self._replaced |= {one.peer for one in on_older_timeline(context.view.epoch, heard) if one.up}
+        return any(
+            one.peer in self._replaced and not (one.silent or one.ended == one.peer.incarnation) for one in heard
+        )
 
     def _settle(self, context: StepContext) -> None:
         """Make a forming transaction of unknown outcome void, by changing the record that guards it (rule 8).
