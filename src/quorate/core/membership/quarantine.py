@@ -47,12 +47,16 @@ class CommonOutage:
         self.victims: frozenset[Peer] = frozenset()
         self.heard: frozenset[int] = frozenset()
         """The nodes whose heartbeats arrive now."""
+        self._lease_until = self._renewed_at = 0.0
 
-    def note(self, view: ClusterView, report: Report) -> None:
-        """Take the newest report of the sentinel."""
+    def note(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
+        """Take the newest report of the sentinel. A longer lease can outlast an outage that ends those of others."""
+        if report.lease_until != self._lease_until:
+            self._lease_until, self._renewed_at = report.lease_until, report.now
         heard = [one for one in report.heard if not one.silent]
         self.heard = frozenset(one.peer.node for one in heard)
-        if report.lease_until <= report.now and not any(one.acting for one in heard):
+        is_cut_off = not heard and report.now - self._renewed_at >= profile_lease_s
+        if is_cut_off or (report.lease_until <= report.now and not any(one.acting for one in heard)):
             members = (known.record for known in view.authority.members.values())
             self.victims = frozenset(
                 peer_of(one) for one in members if one.state == "up" or peer_of(one) in self.victims

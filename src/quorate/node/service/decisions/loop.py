@@ -296,7 +296,7 @@ class ServiceDecisions:
         self.view.authority.barred = barred(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
-        self._common_outage.note(self.view, report)
+        self._common_outage.note(self.view, report, self.membership.timings.profile_lease_s)
         note_suspended(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
         key_change = self.view.key_change
