@@ -66,7 +66,7 @@ class AlertWatch(MutableState):
         incidents = list(_new_incidents(view, now_s))
         losses = _node_losses(view, incidents)  # a failure that moved groups is told at once
         made = [
-            _alert(problem, make_id(), self._since[condition])
+            alert_of(problem, make_id(), self._since[condition])
             for condition, problem in new.items()
             if condition in losses or now_s - self._since[condition] >= _hold_s(problem)
         ]
@@ -106,7 +106,8 @@ def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[Conditio
     return found
 
 
-def _alert(problem: Problem, own: str, began_s: float) -> Alert:
+def alert_of(problem: Problem, own: str, began_s: float) -> Alert:
+    """Return the alert about a problem, with the id `own`."""
     return Alert(
         id=own,
         kind=problem.code,
@@ -163,8 +164,13 @@ def _incident_alert(incident: Incident, *, is_drill: bool) -> Alert:
 
 def wants(receiver: AlertReceiver, alert: Alert) -> bool:
     """Return True if the receiver has chosen such alerts."""
-    is_severe = alert.severity == "error" or receiver.severity == "warning"
-    return is_severe and (not receiver.kinds or alert.kind in receiver.kinds) and alert.began_s >= receiver.since_s
+    return passes_filters(receiver, alert.kind, alert.severity) and alert.began_s >= receiver.since_s
+
+
+def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) -> bool:
+    """Return True if the receiver takes this kind and severity. A monitor would take any alert for a heartbeat."""
+    is_severe = severity == "error" or receiver.severity == "warning"
+    return is_severe and (not receiver.kinds or kind in receiver.kinds) and not receiver.alive_every_s
 
 
 def including(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
@@ -185,16 +191,19 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
         for name, known in view.alert_receivers.items():
             told = alert.deliveries.get(name, Delivery())
             phase: Phase = "ended" if alert.ended_s and alert.lasts else "began"
-            is_told = told.ended if phase == "ended" else told.began
-            pause_s = min(FIRST_RETRY_S * 2 ** max(told.tries - 1, 0), LONGEST_RETRY_S) if told.tries else 0.0
             if (
-                not is_told
-                and told.tries < MOST_TRIES
-                and abs(now_s - told.tried_s) >= pause_s  # a clock can have been set back
+                is_due(told, phase, now_s)
                 and wants(known.record, alert)
                 and (told.began or not any(wants(known.record, other) for other in including(view, alert, now_s)))
             ):
                 yield alert, known.record, phase
+
+
+def is_due(told: Delivery, phase: Phase, now_s: float) -> bool:
+    """Return True if a message is not delivered yet, and the pause after its last attempt is over."""
+    is_told = told.ended if phase == "ended" else told.began
+    pause_s = min(FIRST_RETRY_S * 2 ** max(told.tries - 1, 0), LONGEST_RETRY_S) if told.tries else 0.0
+    return not is_told and told.tries < MOST_TRIES and abs(now_s - told.tried_s) >= pause_s  # a clock can go back
 
 
 def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem: str) -> Alert:

@@ -14,6 +14,8 @@ AlertWay = Literal["mail", "webhook", "command"]
 AlertSeverity = Literal["error", "warning"]
 INCIDENT: Final = "incident"
 """The kind of an alert about a failure that moved groups. All other kinds are codes of problems."""
+CANNOT_REPORT: Final = "node_cannot_report"
+"""The kind of the alerts that a node sends without the cluster database."""
 
 
 class AlertReceiver(Value, frozen=True, kw_only=True):
@@ -39,6 +41,8 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
     """`password` of the user at the mail server, `token` for the webhook, or the whole `url` of the webhook."""
     since_s: float = 0.0
     """The wall time at which the receiver was created, in seconds. It gets no older alerts."""
+    alive_every_s: int = 0
+    """If not 0, the receiver is an outside monitor. It gets a heartbeat at this interval, and no alerts."""
 
 
 class Delivery(Value, frozen=True, kw_only=True):

@@ -106,6 +106,9 @@ PLANNED_MOVES = "planned-moves/"
 ALERT = "alert/"
 """Alerts, by their ids. Only the newest ones are kept."""
 
+ALIVE = "alive"
+"""An empty record that the coordinator writes before each heartbeat to an outside monitor. Nodes keep no copy of it."""
+
 DRILL = "drill/"
 """Drills and their results, by the id of the change that asked for them. Only the newest ones are kept."""
 

@@ -11,10 +11,14 @@ def receivers_page(found: AlertReceiverList) -> Page:
     """Return a page with one row for each receiver."""
     if not found.receivers:
         return Page((Section(sentences=("nobody is told about problems",)),))
-    rows = tuple(
-        (one.name, one.way, target_of(one), one.severity, ", ".join(one.kinds) or "all") for one in found.receivers
-    )
+    rows = tuple((one.name, one.way, target_of(one), *_filters(one)) for one in found.receivers)
     return Page((Section(table=Table(("receiver", "way", "target", "from severity", "kinds"), rows)),))
+
+
+def _filters(receiver: AlertReceiverView) -> tuple[str, str]:
+    if receiver.alive_every_s:
+        return "-", f"only a heartbeat every {receiver.alive_every_s} s"
+    return receiver.severity, ", ".join(receiver.kinds) or "all"
 
 
 def target_of(receiver: AlertReceiverView) -> str:
@@ -27,8 +31,7 @@ def receiver_page(found: AlertReceiverView) -> Page:
     facts = (
         ("receiver", found.name),
         (found.way, target_of(found)),
-        ("from severity", found.severity),
-        ("kinds", ", ".join(found.kinds) or "all"),
+        *zip(("from severity", "kinds"), _filters(found), strict=True),
         *((name, value) for name in ("server", "sender", "user") if (value := getattr(found, name))),
         *((name, "(missing)" if name in found.secrets_missing else "(set)") for name in found.secrets),
     )

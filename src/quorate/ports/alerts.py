@@ -11,7 +11,7 @@ from typing import Literal, Protocol
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value
 
-MessageState = Literal["began", "ended", "test"]
+MessageState = Literal["began", "ended", "test", "alive"]
 
 
 class AlertMessage(Value, frozen=True, kw_only=True):

@@ -21,6 +21,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
     sender: str = ""
     user: str = ""
     managed_by: str = ""
+    alive_every_s: int = 0
     secrets: dict[str, str] = {}
 
 
@@ -35,6 +36,7 @@ class AlertReceiverChange(Value, frozen=True, kw_only=True):
     sender: str | None = None
     user: str | None = None
     managed_by: str | None = None
+    alive_every_s: int | None = None
     secrets: dict[str, str | None] = {}
 
 
@@ -52,6 +54,8 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
     secrets: tuple[str, ...]
     secrets_missing: tuple[str, ...] = ()
     """The names of secrets whose values are missing after a restore. An administrator must set them again."""
+    alive_every_s: int = 0
+    """If not 0, the receiver is an outside monitor. It gets a heartbeat at this interval, and no alerts."""
 
 
 class AlertReceiverList(Value, frozen=True, kw_only=True):

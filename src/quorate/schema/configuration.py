@@ -78,6 +78,7 @@ class AlertReceiverEntry(Value, frozen=True, kw_only=True):
     server: str = ""
     sender: str = ""
     user: str = ""
+    alive_every_s: int = 0
     secrets: tuple[str, ...] = ()
     managed_by: str = ""
 

@@ -64,6 +64,8 @@ class Paths:
     paths: tuple[PathState, ...]
     duplicate_nodes: tuple[int, ...] = ()
     """The numbers of nodes that exist twice, because two machines say that they are this node."""
+    stalled_services: tuple[int, ...] = ()
+    """The nodes whose services make no progress. In an upgrade, the previous service refuses this in a `Report`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -325,7 +327,8 @@ def decode(line: bytes) -> ToSentinel | ToService:
                     },
                 )
             case "Paths":
-                return Paths(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]))
+                stalled = tuple(raw.get("stalled_services", ()))
+                return Paths(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]), stalled)
             case "MemberProgress":
                 return MemberProgress(_log(raw["log"]), bool(raw["in_use"]), bool(raw["led"]))
             case "HeartbeatKeys":

@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 import click
 
+from quorate.cli.amounts import Amount
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.noun import Noun
 from quorate.cli.secret_files import secret_file_option, secrets_in
@@ -25,6 +26,14 @@ def _settings(function: Callable[..., None]) -> Callable[..., None]:
     """Add the options for everything that can also be changed later."""
     for option in (
         secret_file_option,
+        click.option(
+            "--alive-every",
+            "alive_every_s",
+            metavar="TIME",
+            type=Amount("s"),
+            help="Send no alerts to this webhook, but a heartbeat at this interval while the cluster works. An outside "
+            "monitor then notices if all nodes are down. At least 10s; 0 turns it off.",
+        ),
         click.option(
             "--user",
             callback=not_empty,
@@ -96,6 +105,7 @@ def create(
     server: str | None,
     sender: str | None,
     user: str | None,
+    alive_every_s: int | None,
     secrets: tuple[str, ...],
 ) -> None:
     r"""Create a receiver of alerts.
@@ -106,6 +116,7 @@ def create(
     Examples:
       quorate alert create ops --mail ops@example.org --server mail.example.org
       quorate alert create chat --webhook https://chat.example.org/hooks/7 --severity error
+      quorate alert create watcher --webhook https://example.org/ping/7 --alive-every 1min
     """
     from quorate.model.problems import Refused, error
     from quorate.schema.alerts import NewAlertReceiver
@@ -123,6 +134,7 @@ def create(
         server=_text(server) or "",
         sender=_text(sender) or "",
         user=_text(user) or "",
+        alive_every_s=alive_every_s or 0,
         secrets=secrets_in(secrets),
     )
     session.finish(
@@ -154,6 +166,7 @@ def change(
     server: str | None,
     sender: str | None,
     user: str | None,
+    alive_every_s: int | None,
     secrets: tuple[str, ...],
 ) -> None:
     r"""Change a receiver of alerts.
@@ -175,6 +188,7 @@ def change(
         server=_text(server),
         sender=_text(sender),
         user=_text(user),
+        alive_every_s=alive_every_s,
         secrets=dict(secrets_in(secrets)),
     )
     session.finish(session.change("PATCH", "alert-receivers", name, body=request), "changed")

@@ -42,7 +42,7 @@ from quorate.schema.alerts import (
 
 TEST_LIMIT_S: Final = 15.0
 """The longest time for a test message, in seconds. Clients wait a little longer for the answer."""
-SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "managed_by")
+SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "alive_every_s", "managed_by")
 """The settings of a receiver, except for its secrets."""
 SECRETS: Final[dict[AlertWay, frozenset[str]]] = {
     "mail": frozenset({"password"}),
@@ -50,6 +50,7 @@ SECRETS: Final[dict[AlertWay, frozenset[str]]] = {
     "command": frozenset(),
 }
 """The secrets that each kind of receiver can have."""
+ALIVE_RANGE_S: Final = (10, 86_400)
 MAIL_ADDRESS: Final = re.compile(r"[^\s@,<>]+@[^\s@,<>]+")
 _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
 
@@ -104,6 +105,21 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
                 found.append(error("alert_command_form", where="target", path=quoted(target)))
             if not receiver.user:
                 found.append(error("alert_command_user", where="user"))
+    return found + _monitor_problems(receiver)
+
+
+def _monitor_problems(receiver: AlertReceiver) -> list[Problem]:
+    if not receiver.alive_every_s:
+        return []
+    found, (least, most) = list[Problem](), ALIVE_RANGE_S
+    if receiver.way != "webhook":
+        found.append(error("alive_needs_webhook", where="alive_every_s"))
+    if receiver.kinds or receiver.severity != "warning":
+        found.append(error("alive_with_filters", where="kinds" if receiver.kinds else "severity"))
+    if not least <= receiver.alive_every_s <= most:
+        found.append(
+            error("alive_interval", where="alive_every_s", given=receiver.alive_every_s, least=least, most=most)
+        )
     return found
 
 
@@ -123,6 +139,8 @@ def change_receiver(
     receiver = find_receiver(view, name)
     given = {field: value for field in SETTINGS if (value := getattr(request, field)) is not None}
     changed = replace(receiver, **given)
+    if receiver.alive_every_s and not changed.alive_every_s:
+        changed = replace(changed, since_s=change_context.at_s)  # or it would get all past alerts
     unused = [
         one for one in receiver.secrets if one not in SECRETS[changed.way] or (one == "url" and changed.target != "")
     ]
@@ -182,6 +200,7 @@ def _receiver(receiver: AlertReceiver) -> AlertReceiverView:
         server=receiver.server,
         sender=receiver.sender,
         user=receiver.user,
+        alive_every_s=receiver.alive_every_s,
         secrets=tuple(sorted(receiver.secrets)),
         secrets_missing=tuple(sorted(name for name, secret in receiver.secrets.items() if secret.missing)),
     )

@@ -56,6 +56,7 @@ from quorate.core.explain.replicas import (
     stalled_replicas,
 )
 from quorate.core.forecast.no_failover_target import find_groups_without_target
+from quorate.core.local_alerts import filter_problems
 from quorate.core.member_timings import can_spare, outdated_members
 from quorate.core.membership.admission_rules import is_needed
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
@@ -190,6 +191,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += stop_problems(view)
     found += version_problems(view)
     found += failing_checks(view)
+    found += filter_problems(view)
     outages = outage_problems(view, groups, context.wall_time_s())
     found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())

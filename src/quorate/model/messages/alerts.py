@@ -37,6 +37,26 @@ PROBLEMS: Final[Messages] = {
         cause="A receiver gets its alerts in one way.",
         remedy="give exactly one of --mail, --webhook and --command",
     ),
+    "alerts_miss_outage": Message(
+        "no alert receiver is told if the cluster loses its majority",
+        cause="Such an alert has the kind node_cannot_report, and the filters of all receivers leave it out.",
+        remedy="add this kind: quorate alert set {receiver!q} {kinds:--kind incident} --kind node_cannot_report",
+    ),
+    "alive_interval": Message(
+        "a monitor cannot get a heartbeat every {given} s",
+        cause="Each heartbeat needs a write to the cluster database, and a rare one reveals an outage too late.",
+        remedy="choose between {least} s and {most} s, such as --alive-every 1min",
+    ),
+    "alive_needs_webhook": Message(
+        "only a webhook can get heartbeats",
+        cause="A monitor outside the cluster must notice when the heartbeats stop.",
+        remedy="use the webhook of a monitor, or turn the heartbeats off: --alive-every 0",
+    ),
+    "alive_with_filters": Message(
+        "a receiver of heartbeats gets no alerts, so it cannot have filters",
+        cause="The monitor would take an alert for a sign of life.",
+        remedy="leave out --kind and --severity, and use separate receivers for alerts and for heartbeats",
+    ),
     "mail_address_form": Message(
         "{address} is no mail address",
         cause="Mail goes to addresses such as ops@example.org. Several addresses are separated by commas.",
@@ -46,6 +66,12 @@ PROBLEMS: Final[Messages] = {
         "{server} is no mail server",
         cause="The mail server has the form HOST or HOST:PORT.",
         remedy="give the mail server as HOST:PORT, such as mail.example.org:587",
+    ),
+    "node_cannot_report": Message(
+        "{node} {trouble} since {since}",
+        cause="Ordinary alerts need a coordinator and a cluster database that accepts writes. Without them, a node "
+        "sends this alert by itself. It knows only its own side: the other nodes may be working.",
+        remedy="{steps:see the cause on this node: quorate status}",
     ),
     "webhook_form": Message(
         "{url} is no address of a webhook",

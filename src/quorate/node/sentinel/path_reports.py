@@ -9,12 +9,14 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.core.network.liveness import PeerMonitor
 from quorate.core.network.paths import PathState
 from quorate.node.hardening import log
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire import sentinel_channel as channel
 
 REPORT_INTERVAL_S: Final = 1.0
+SERVICE_STALLED_MS: Final = 10_000
 
 
 class PathReporter:
@@ -30,7 +32,7 @@ class PathReporter:
         """Make a report due at once, because a service has just connected."""
         self._report_at = 0.0
 
-    def due_report(self, now: float) -> channel.Paths | None:
+    def due_report(self, links: PeerMonitor, now: float) -> channel.Paths | None:
         """Return the report for the service if one is due now, otherwise None."""
         paths = self._exchange.paths
         paths.check_time(now)
@@ -43,7 +45,9 @@ class PathReporter:
             for state in states:
                 self._log(state, was_lost=(state.node, state.network) in self.lost)
             self.lost = lost
-        return channel.Paths(states, self._exchange.sessions.duplicate_nodes(now))
+        beats = links.heard(now).values()
+        stalled = tuple(beat.sender.node for beat in beats if beat.service_age_ms >= SERVICE_STALLED_MS)
+        return channel.Paths(states, self._exchange.sessions.duplicate_nodes(now), stalled)
 
     @staticmethod
     def _log(state: PathState, *, was_lost: bool) -> None:

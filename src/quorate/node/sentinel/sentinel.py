@@ -309,7 +309,7 @@ class Sentinel:
         self._move_routes(now)
         self._drills.step(now)
         self._address_announcer.announce(self._network.addresses.get(self.node, {}), now)
-        due_report = self._path_reporter.due_report(now)
+        due_report = self._path_reporter.due_report(self.loop.links, now)
         if due_report is not None:
             self._service_connection.send(due_report)
         if self._stop_limit_at and now >= self._stop_limit_at:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import importlib
+import os
 from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.process.proc import start_time_ticks
+from quorate.control.queries.blocked import expulsion_limit_problems
 from quorate.model.backup.archive import BackupArchive
 from quorate.model.problems import Problem
 from quorate.model.records import Snapshot, WatchBatch
@@ -41,7 +44,9 @@ from quorate.node.tasks.fencing import FencingTask
 from quorate.node.tasks.incidents import IncidentTask
 from quorate.node.tasks.installed_version import watch_installed_version
 from quorate.node.tasks.leftovers import LeftoverTask
+from quorate.node.tasks.local_alerts import LocalAlertTask
 from quorate.node.tasks.local_copy import LocalCopyTask
+from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.networks import NetworkTask
 from quorate.node.tasks.peer_reachability import PeerReachabilityTask
 from quorate.node.tasks.read_position import ReadPositionTask
@@ -72,6 +77,7 @@ class BackgroundTasks:
         listeners: ApiListeners,
         own_eviction: OwnEviction,
         quorum: QuorumResourceTask,
+        is_stopping: Callable[[], bool],
     ) -> None:
         def keys_asked() -> None:
             decisions.wait_for_keys(known=True)
@@ -92,6 +98,16 @@ class BackgroundTasks:
         self.fencing = FencingTask(context, api.agents, api.secret_keys)
         self.alerts = AlertTask(context, api.alert_sender, api.secret_keys, self._read_problems, api.entropy)
         self.compaction = CompactionTask(context)
+        self.local_alerts = LocalAlertTask(
+            context,
+            api.alert_sender,
+            api.entropy,
+            causes=lambda: (*api.store_problems(), *expulsion_limit_problems(api)),
+            cannot_record=lambda: self.alerts.cannot_record or bool(self.compaction.problems),
+            is_stopping=is_stopping,
+            started_s=start_time_ticks(os.getppid()) / os.sysconf("SC_CLK_TCK"),
+        )
+        self.monitors = MonitorHeartbeatTask(context, api.alert_sender, api.secret_keys)
         self.local_copy = LocalCopyTask(context, self._pack_copy)
         self.read_position = ReadPositionTask(context)
         self.upgrade = UpgradeTask(context, api, listeners.listening)
@@ -195,6 +211,7 @@ class BackgroundTasks:
             "evictions": self.evictions.run,
             "installed version": lambda: watch_installed_version(context),
             "upgrade": self.upgrade.run,
+            "monitor heartbeats": self.monitors.run,
             "log size": lambda: keep_logs_short(context.file_paths.log, context.rest),
         }
         for name, work in urgent.items():
@@ -202,6 +219,8 @@ class BackgroundTasks:
         for name, work in others.items():
             self._run_loop.supervise(name, work, housekeeping)
         self._run_loop.supervise("alerts", self.alerts.run, Pool(ALERT_THREADS, within=housekeeping))
+        # A disk that hangs can take all threads for housekeeping.
+        self._run_loop.supervise("local alerts", self.local_alerts.run, Pool(ALERT_THREADS))
 
     async def _read_problems(self) -> tuple[Problem, ...]:
         """Return all present problems of the cluster. In a large cluster, that takes a thread a second."""

@@ -108,6 +108,7 @@ class Service:
             listeners=self._api,
             own_eviction=own_eviction,
             quorum=self._quorum,
+            is_stopping=lambda: shutdown.under_way,
         )
         self._problems = NodeProblems(
             context,

@@ -78,6 +78,8 @@ class AlertTask:
         """The results of messages that are not recorded yet."""
         self._recorded_revision = 0
         """The revision with the newest results. Until the replica has it, messages that were sent still seem due."""
+        self.cannot_record = False
+        """True from a failed search for alerts, or a failed write of one, until the next attempt that succeeds."""
 
     async def run(self) -> None:
         """Look for new alerts, and send messages. Never returns. If it is cancelled, no message is sent any more."""
@@ -88,6 +90,7 @@ class AlertTask:
                 if not self._context.leads() or not (self._view.alert_receivers or self._view.alerts):
                     self._watch = AlertWatch()
                     self._results.clear()
+                    self.cannot_record = False
                     continue
                 try:
                     if await self.look(time.monotonic()):
@@ -101,8 +104,17 @@ class AlertTask:
         """Record the alerts that have begun or ended. Return True if there are any. Raises StoreError."""
         revision = self._view.position.revision
         is_quiet = revision == self._seen_revision and not self._watch.waits and now_s < self._quiet_until_s
-        if is_quiet or now_s < self._next_look_s:
+        if (is_quiet and not self.cannot_record) or now_s < self._next_look_s:
             return False
+        try:
+            has_changes = await self._record_changes(revision, now_s)
+        except Exception:
+            self.cannot_record = True
+            raise
+        self.cannot_record = False
+        return has_changes
+
+    async def _record_changes(self, revision: int, now_s: float) -> bool:
         began_s = time.monotonic()
         problems = await self._read_problems()
         took_s = time.monotonic() - began_s
@@ -137,7 +149,8 @@ class AlertTask:
             for alert, receiver, phase in messages:
                 if not self._context.leads():
                     return
-                why = await self._send(alert, receiver, phase)
+                message = message_of(cluster_name(self._context), alert, phase)
+                why = await deliver(self._sender, self._secret_keys, receiver, message)
                 self._results.append(_Result(alert.id, name, phase, self._context.wall_time_s(), why))
                 if why:
                     return
@@ -157,20 +170,6 @@ class AlertTask:
                 self._recorded_revision = revision
             self._results = [result for result in self._results if result not in results]
 
-    async def _send(self, alert: Alert, receiver: AlertReceiver, phase: Phase) -> str:
-        """Send one message. Return why that failed, or an empty text."""
-        try:
-            secrets = await in_thread(decrypt_secrets, receiver, self._secret_keys)
-            cluster = self._view.cluster.record.name if self._view.cluster is not None else ""
-            why = await self._sender.send(receiver, secrets, message_of(cluster, alert, phase))
-        except CannotOpen as problem:
-            why = str(problem)
-        except Exception as fault:  # noqa: BLE001 - one message that cannot be made must not end the others
-            why = f"the message cannot be sent: {fault!r}"
-        if why:
-            log.info("alert", detail=f"{receiver.name} does not get an alert yet: {why}")
-        return why
-
     async def _record(self, alert: Alert, known: Known[Alert] | None) -> int | None:
         """Write an alert, if this node is still the coordinator. Return its revision, or None if it was not written."""
         coordinator = self._view.authority.coordinator
@@ -184,6 +183,25 @@ class AlertTask:
         ]
         done = await self._store.commit(guards, writes)
         return done.position.revision if done.succeeded else None
+
+
+async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertReceiver, message: AlertMessage) -> str:
+    """Send one message. Log and return why that failed, or return an empty text."""
+    try:
+        secrets = await in_thread(decrypt_secrets, receiver, secret_keys) if receiver.secrets else {}
+        why = await sender.send(receiver, secrets, message)
+    except CannotOpen as problem:
+        why = str(problem)
+    except Exception as fault:  # noqa: BLE001 - one message that cannot be made must not end the others
+        why = f"the message cannot be sent: {fault!r}"
+    if why:
+        log.info("alert", detail=f"{receiver.name} does not get a message yet: {why}")
+    return why
+
+
+def cluster_name(context: NodeContext) -> str:
+    """Return the name of the cluster, also before the cluster database has answered."""
+    return (context.view.cluster.record if context.view.cluster is not None else context.replica.cluster).name
 
 
 def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:

@@ -99,7 +99,7 @@ class LocalCopyTask:
         Raises StoreError.
         """
         try:
-            former = await self._disk.run(lambda: _copy(self._path))
+            former = await self._disk.run(lambda: read_copy(self._path))
         except (DiskNotResponding, OSError):
             return False
         if former is None:
@@ -137,15 +137,16 @@ def _archive_newer_copy(path: Path, now: Snapshot, cluster_id: str) -> tuple[Pat
 
     Return the newest copy that is kept under another name. Return None if there is no such copy.
     """
-    former = _copy(path)
+    former = read_copy(path)
     if former is not None and lacks_changes(now, cluster_id, former):
         path.rename(path.with_name(_archive_name(path, f"{former.manifest.generation}.{former.manifest.revision}")))
-    kept = [(one, found.manifest) for one in path.parent.glob(_archive_name(path, "*")) if (found := _copy(one))]
+    kept = [(one, found.manifest) for one in path.parent.glob(_archive_name(path, "*")) if (found := read_copy(one))]
     ours = [(one, found) for one, found in kept if found.cluster_id == cluster_id]
     return max(ours, key=lambda one: (one[1].generation, one[1].revision), default=None)
 
 
-def _copy(path: Path) -> Backup | None:
+def read_copy(path: Path) -> Backup | None:
+    """Return a local copy of the cluster database; None if it is missing or damaged."""
     with contextlib.suppress(Refused, Damaged):  # a missing or damaged copy proves nothing
         return read_archive(read_backup(path), str(path))
     return None

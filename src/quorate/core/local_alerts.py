@@ -1,0 +1,124 @@
+"""Decide when a node sends an alert by itself, because the cluster cannot record one (decision 0275)."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Final
+
+from quorate.core.alerts import GONE_S, MOST_TRIES, Phase, is_due, passes_filters
+from quorate.core.authority.messages import Heard, Report
+from quorate.core.cluster_view import ClusterView
+from quorate.model.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
+from quorate.model.base import Value, replace
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, warning
+from quorate.model.shown_text import listed
+
+HOLD_S: Final = 30.0
+"""How long the trouble must last. An election or a short network outage is over by then."""
+START_HOLD_S: Final = 120.0
+"""How long a node stays quiet after the start of its sentinel, because the other nodes may still be booting."""
+SENDERS: Final = 2
+"""How many of the nodes that hear each other send, besides the coordinator."""
+MAX_NAMES: Final = 8
+
+
+class LocalAlerts(Value, frozen=True, kw_only=True):
+    """What a node remembers about its own alerts, also across a restart of its service."""
+
+    trouble_since_s: float | None = None
+    healthy_since_s: float | None = None
+    """Both are in seconds since boot. The second is only set while an alert is open."""
+    alerts: tuple[Alert, ...] = ()
+    """The oldest first. Only the last one can be open."""
+
+    @property
+    def is_open(self) -> bool:
+        """True if an alert has begun and not ended."""
+        return bool(self.alerts) and not self.alerts[-1].ended_s
+
+    def in_trouble(self, now_s: float, make: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
+        """Return the state while the trouble lasts. `make` gets its age in seconds, and returns a new alert."""
+        since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
+        begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
+        return LocalAlerts(
+            trouble_since_s=since_s, alerts=(*self.alerts, make(now_s - since_s)) if begins else self.alerts
+        )
+
+    def healthy(self, now_s: float, wall_s: float) -> LocalAlerts:
+        """Return the state while there is no trouble."""
+        if not self.is_open:
+            return LocalAlerts(alerts=self.alerts)
+        since_s = now_s if self.healthy_since_s is None else min(self.healthy_since_s, now_s)
+        if now_s - since_s < GONE_S:
+            return LocalAlerts(healthy_since_s=since_s, alerts=self.alerts)
+        return LocalAlerts(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
+
+    def next_message(self, receiver: AlertReceiver, wall_s: float, *, may_send: bool) -> tuple[Alert, Phase] | None:
+        """Return what the receiver must get now. It gets "ended" only after "began"."""
+        for alert in self.alerts if _wants(receiver) else ():
+            told = alert.deliveries.get(receiver.name.casefold(), Delivery())
+            if alert.ended_s and _awaits_end(told) and is_due(told, "ended", wall_s):
+                return alert, "ended"
+            if not alert.ended_s and may_send and self.trouble_since_s is not None and is_due(told, "began", wall_s):
+                return alert, "began"
+        return None
+
+    def pruned(self, receivers: Iterable[AlertReceiver]) -> LocalAlerts:
+        """Return the state without the ended alerts of which no receiver must be told any more."""
+        names = {one.name.casefold() for one in receivers if _wants(one)}
+        kept = (
+            alert
+            for alert in self.alerts
+            if not alert.ended_s or any(_awaits_end(alert.deliveries[name]) for name in names & alert.deliveries.keys())
+        )
+        return replace(self, alerts=tuple(kept))
+
+
+def _wants(receiver: AlertReceiver) -> bool:
+    return passes_filters(receiver, CANNOT_REPORT, "error")  # `since_s` does not count: the clock can be wrong
+
+
+def _awaits_end(told: Delivery) -> bool:
+    return told.began and not told.ended and told.tries < MOST_TRIES
+
+
+def is_sender(node: int, heard: Iterable[Heard], stalled_services: Collection[int]) -> bool:
+    """Return False if enough nodes with lower numbers can send the alert."""
+    lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
+    return len(lower.difference(stalled_services)) < SENDERS
+
+
+def has_coordinator(report: Report | None) -> bool:
+    """Return True if this node acts as coordinator, or hears a node that does."""
+    return report is not None and (report.acting or any(one.acting and not one.silent for one in report.heard))
+
+
+def own_side(view: ClusterView, others: Collection[NodeSpec], report: Report, now_s: float) -> list[str]:
+    """Say what a node knows for certain: which of the `others` it hears, and if its groups may run."""
+    heard = {one.peer.node for one in report.heard if not one.silent}
+    silent = sorted(spec.name for spec in others if spec.node not in heard)
+    found = list[str]()
+    if silent:
+        found.append("it hears no other node" if len(silent) == len(others) else f"it does not hear {_some(silent)}")
+    elif others:
+        found.append("it hears all other nodes")
+    if report.lease_until > now_s:
+        return [*found, "it still has its lease, so its groups keep running"]
+    frozen = sorted(view.group_name(group) for group in report.suspended or () if group in view.groups)
+    found.append("it has no lease, so it runs no group" + (f" (suspended: {_some(frozen)})" if frozen else ""))
+    return [*found, "other nodes may have taken over"] if silent else found
+
+
+def _some(names: Sequence[str]) -> str:
+    return listed([*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"] if names[MAX_NAMES:] else names)
+
+
+def filter_problems(view: ClusterView) -> list[Problem]:
+    """Return a warning if there are receivers, but none of them would learn of a lost majority."""
+    receivers = [known.record for _, known in sorted(view.alert_receivers.items())]
+    if not receivers or any(one.alive_every_s or _wants(one) for one in receivers):
+        return []
+    kinds = " ".join(f"--kind {shlex.quote(kind)}" for kind in receivers[0].kinds)
+    return [warning("alerts_miss_outage", where="cluster", receiver=receivers[0].name, kinds=kinds)]

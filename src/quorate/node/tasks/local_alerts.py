@@ -1,0 +1,174 @@
+"""Send an alert from this node if the cluster cannot record one (decision 0275).
+
+`core.local_alerts` decides. A failed disk can be the cause of the alert, so files are only touched between the rounds,
+with a short timeout, and messages use what is in memory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Final
+
+from quorate.adapters.sealing import Keyring
+from quorate.control.local_time import moment_words
+from quorate.control.queries.stale_data import SILENT_CODES, SILENT_S
+from quorate.core.alerts import Phase, alert_of, with_result
+from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, has_coordinator, is_sender, own_side
+from quorate.model import keys
+from quorate.model.alerts import Alert, AlertReceiver
+from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.problems import Problem, Severity, error
+from quorate.node.config.identity import write_file
+from quorate.node.context import NodeContext
+from quorate.node.log import log
+from quorate.node.tasks.alerts import TICK_S, cluster_name, deliver, message_of
+from quorate.node.tasks.local_copy import read_copy
+from quorate.ports.alerts import AlertSender
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+
+DISK_TIMEOUT_S: Final = 2.0
+MAX_CAUSES: Final = 3
+_FILE_ERRORS: Final = (OSError, DiskNotResponding, Damaged)
+
+
+class LocalAlertTask:
+    """Sends the alert `node_cannot_report`.
+
+    `causes` returns the problems that can explain it. `started_s` is the start of the sentinel, in seconds since boot.
+    """
+
+    def __init__(
+        self,
+        context: NodeContext,
+        sender: AlertSender,
+        entropy: Callable[[int], bytes],
+        *,
+        causes: Callable[[], Iterable[Problem]],
+        cannot_record: Callable[[], bool],
+        is_stopping: Callable[[], bool],
+        started_s: float,
+    ) -> None:
+        self._context, self._paths, self._sender, self._entropy = context, context.file_paths, sender, entropy
+        self._causes, self._cannot_record, self._is_stopping = causes, cannot_record, is_stopping
+        self._started_s = started_s
+        self._state = self._in_run = self._on_disk = LocalAlerts()
+        self._run, self._disk = (DiskWork(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
+        self._copied: list[AlertReceiver] | None = None
+        """The receivers in the local copy of the cluster database; None if it was not needed yet."""
+        self._keys, self._keys_read_for = b"", list[AlertReceiver]()
+        self._sending = dict[str, asyncio.Task[None]]()
+
+    async def run(self) -> None:
+        """Watch for trouble, and send messages. Never returns."""
+        await self.load()
+        async with asyncio.TaskGroup() as deliveries:
+            while True:
+                await asyncio.sleep(TICK_S)
+                self.step(boot_time_s(), deliveries)
+                await self.sync_files()
+
+    def step(self, now_s: float, deliveries: asyncio.TaskGroup) -> None:
+        """Begin or end the alert, and start one delivery for each receiver that is due and not busy."""
+        if self._is_stopping():
+            return
+        context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
+        may_send = now_s - self._started_s >= START_HOLD_S and (
+            context.leads() or is_sender(context.node, context.heard(), context.stalled_services)
+        )
+        if trouble := self._trouble():
+            self._state = self._state.in_trouble(now_s, partial(self._alert, trouble, now_s), may_send=may_send)
+        else:
+            self._state = self._state.healthy(now_s, wall_s)
+        if self._state.is_open != was_open:
+            log.warning("alert", detail=f"{'ended' if was_open else 'error'}: {self._state.alerts[-1].what}")
+        self._sending = {name: task for name, task in self._sending.items() if not task.done()}
+        if not trouble and not self._sending:  # a "began" that is under way needs its "ended"
+            self._state = self._state.pruned(self._receivers())
+        for receiver in self._receivers():
+            due = self._state.next_message(receiver, wall_s, may_send=may_send)
+            if due is not None and receiver.name not in self._sending:
+                self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
+
+    def _trouble(self) -> str:
+        """Return why ordinary alerts do not work, as words after the node's name; empty if they work."""
+        if not self._context.replica_updated_at or self._context.replica_age_s() >= SILENT_S:
+            return "has had no answer from the cluster database"
+        if self._cannot_record():
+            return "has been unable to record alerts"
+        return "" if has_coordinator(self._context.report) else "has had no coordinator"
+
+    def _alert(self, trouble: str, now_s: float, age_s: float) -> Alert:
+        context, wall_s, name = self._context, self._context.wall_time_s(), self._context.own_spec().name
+        causes = list[Problem]()
+        with context.supervisor.contained("causes of an alert"):  # the same error can have stopped the ordinary alerts
+            causes = [one for one in self._causes() if one.severity is Severity.ERROR][:MAX_CAUSES]
+        others = [spec for spec in context.nodes() if spec.node != context.node]
+        details = own_side(context.view, others, context.report, now_s) if context.report is not None else []
+        details += [f"its status says: {one.what}" for one in causes if one.code not in SILENT_CODES]
+        problem = error(
+            "node_cannot_report",
+            where=f"node.{name}",
+            node=name,
+            trouble=trouble,
+            since=moment_words(context.view, wall_s, wall_s - age_s),
+            steps="; ".join(dict.fromkeys(one.remedy for one in causes)) or f"see the cause on {name}: quorate status",
+        )
+        made = alert_of(problem, make_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
+        return replace(made, consequences=tuple(details))
+
+    async def _send(self, receiver: AlertReceiver, alert: Alert, phase: Phase) -> None:
+        message = message_of(cluster_name(self._context), alert, phase)
+        why = await deliver(self._sender, Keyring(lambda: self._keys), receiver, message)
+        wall_s = self._context.wall_time_s()
+        alerts = (
+            with_result(one, receiver.name, phase, wall_s, why) if one.id == alert.id else one
+            for one in self._state.alerts
+        )
+        self._state = replace(self._state, alerts=tuple(alerts))
+
+    def _receivers(self) -> list[AlertReceiver]:
+        if not self._context.replica_updated_at:
+            return self._copied or []
+        return [known.record for known in self._context.view.alert_receivers.values()]
+
+    async def load(self) -> None:
+        """Continue where the previous service stopped. The file in /run is newer, but a reboot deletes it."""
+        with contextlib.suppress(*_FILE_ERRORS):
+            self._state = self._on_disk = decode(
+                await self._disk.run(self._paths.local_alerts_on_disk.read_bytes), LocalAlerts
+            )
+        with contextlib.suppress(*_FILE_ERRORS):
+            self._state = self._in_run = decode(await self._run.run(self._paths.local_alerts.read_bytes), LocalAlerts)
+
+    async def sync_files(self) -> None:
+        """Save the state, and read what the next messages need. The next round repeats whatever fails."""
+        with contextlib.suppress(*_FILE_ERRORS):
+            if (state := self._state) != self._in_run:
+                await self._run.run(partial(write_file, self._paths.local_alerts, encode(state)))
+                self._in_run = state
+        with contextlib.suppress(*_FILE_ERRORS):
+            if self._copied is None and self._state.alerts and not self._context.replica_updated_at:
+                await self._disk.run(self._read_copy)
+        with contextlib.suppress(*_FILE_ERRORS):
+            if (receivers := self._receivers()) != self._keys_read_for or self._state.alerts:
+                self._keys, self._keys_read_for = await self._disk.run(self._paths.secret_keys.read_bytes), receivers
+        with contextlib.suppress(*_FILE_ERRORS):
+            if (state := LocalAlerts(alerts=self._state.alerts)) != self._on_disk:
+                await self._disk.run(partial(write_file, self._paths.local_alerts_on_disk, encode(state)))
+                self._on_disk = state
+
+    def _read_copy(self) -> None:
+        """Read the receivers, in a thread. It stores them itself, because a large copy can outlast the timeout."""
+        copy, found = read_copy(self._paths.database_copy), list[AlertReceiver]()
+        if copy is None or copy.manifest.cluster_id != self._context.identity.cluster_id:
+            log.warning("alert", detail="nobody is told: this node has no usable local copy of the cluster database")
+        else:
+            for entry in (entry for entry in copy.entries if entry.key.startswith(keys.SPEC_ALERT)):
+                with contextlib.suppress(Damaged):
+                    found.append(decode(entry.value, AlertReceiver))
+        self._copied = found

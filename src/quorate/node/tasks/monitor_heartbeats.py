@@ -1,0 +1,79 @@
+"""Send heartbeats to outside monitors while this node is the coordinator (`--alive-every`, decision 0275).
+
+Each heartbeat follows a write, because a full cluster database still answers reads.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from quorate.control.execution.read_context import utc_text
+from quorate.model import keys
+from quorate.model.alerts import AlertReceiver
+from quorate.model.base import LocalValue
+from quorate.model.records import Put, Unchanged
+from quorate.node.context import NodeContext
+from quorate.node.log import log
+from quorate.node.tasks.alerts import TICK_S, cluster_name, deliver
+from quorate.ports.alerts import AlertMessage, AlertSender
+from quorate.ports.secret_keys import SecretKeys
+from quorate.ports.store import StoreError
+
+RETRY_S: Final = 10.0
+WRITE_TIMEOUT_S: Final = 5.0
+
+
+class MonitorHeartbeatTask(LocalValue):
+    """Owns one task for each monitor."""
+
+    context: NodeContext
+    sender: AlertSender
+    secret_keys: SecretKeys
+
+    async def run(self) -> None:
+        """Start and cancel the task of each monitor when the receivers or the coordinator change. Never returns."""
+        running = dict[tuple[str, int], asyncio.Task[None]]()
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                known = self.context.view.alert_receivers if self.context.leads() else {}
+                wanted = {(name, one.revision): one.record for name, one in known.items() if one.record.alive_every_s}
+                for gone in running.keys() - wanted.keys():
+                    running.pop(gone).cancel()
+                for new in wanted.keys() - running.keys():
+                    running[new] = tasks.create_task(self._repeat(wanted[new]))
+                await asyncio.sleep(TICK_S)
+
+    async def _repeat(self, monitor: AlertReceiver) -> None:
+        now_s = asyncio.get_running_loop().time
+        while True:
+            began_s = now_s()
+            await self.context.give_way()
+            is_sent = await self._write() and not await deliver(self.sender, self.secret_keys, monitor, self._message())
+            await asyncio.sleep(began_s + (monitor.alive_every_s if is_sent else RETRY_S) - now_s())
+
+    async def _write(self) -> bool:
+        """Return True if the cluster database accepts a write from this node as its coordinator."""
+        coordinator = self.context.view.authority.coordinator
+        if coordinator is None or not self.context.leads():
+            return False
+        guards, writes = [Unchanged(keys.COORDINATOR, coordinator.revision)], [Put(keys.ALIVE, b"{}")]
+        try:
+            return (await self.context.store.commit(guards, writes, timeout_s=WRITE_TIMEOUT_S)).succeeded
+        except StoreError as problem:
+            log.retry("alert", detail=f"monitors get no heartbeat: {problem}")
+            return False
+
+    def _message(self) -> AlertMessage:
+        cluster, at = cluster_name(self.context), utc_text(self.context.wall_time_s())
+        what = "the cluster has a coordinator, and its database accepts writes"
+        return AlertMessage(
+            id=f"alive-{at}",
+            state="alive",
+            cluster=cluster,
+            severity="info",
+            kind="alive",
+            what=what,
+            at=at,
+            text=f"{cluster}: {what}",
+        )
