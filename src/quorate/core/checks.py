@@ -5,14 +5,10 @@ A label is a hard rule. A check only sorts the nodes, so it can never leave a gr
 
 from __future__ import annotations
 
-from typing import Final
-
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
 from quorate.model.checks import CheckReport
 from quorate.model.resources.workload import GroupSpec, Reason
-
-_RANKS: Final = {"check_awaited": 1, "check_recovering": 1, "check_failed": 2}
 
 
 def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reason | None:
@@ -40,6 +36,10 @@ def failed_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, 
 
 def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return the worst reason why the node does not pass all checks of the group; None if it passes all."""
+    return max(_obstacles(view, group, node), key=lambda reason: reason.code == "check_failed", default=None)
+
+
+def _obstacles(view: ClusterView, group: GroupSpec, node: int) -> list[Reason]:
     found: list[Reason] = []
     for check in group.needs_checks:
         known = check_report(view, check, node)
@@ -49,18 +49,36 @@ def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | N
             found.append(Reason(code="check_recovering", node=node, subject=check))
         elif known.record.state == "failed":
             found.append(Reason(code="check_failed", node=node, subject=check, detail=known.record.problem))
-    return max(found, key=lambda reason: _RANKS[reason.code], default=None)
+    return found
+
+
+def gains(view: ClusterView, group: GroupSpec, node: int, other: int, *, recovering: bool = False) -> list[Reason]:
+    """Return the failed checks of `node` that `other` passes; none if `other` is worse in any check.
+
+    With `recovering`, a check of `node` counts as failed until it has passed again.
+    """
+    codes = {"check_failed", "check_recovering"} if recovering else {"check_failed"}
+    failed = {one.subject: one for one in _obstacles(view, group, node) if one.code in codes}
+    lacking = {one.subject for one in _obstacles(view, group, other)}
+    return [why for check, why in failed.items() if check not in lacking] if lacking <= failed.keys() else []
+
+
+def is_confirmed(view: ClusterView, gain: Reason, other: int) -> bool:
+    """Return True if a try of the check has succeeded on `other` after that node saw the failure."""
+    failed, passed = (check_report(view, gain.subject, node) for node in (gain.node, other))
+    return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
 def check_rank(view: ClusterView, group: GroupSpec, node: int) -> int:
-    """Return 0 if the node passes all checks of the group, 2 if one has failed, and otherwise 1.
+    """Return 2 for each check of the group that has failed on the node, plus 1 if another one has not passed.
 
     A node without a result keeps its groups. Otherwise the first node that reports after a cold start would get all.
     """
-    found, known = check_obstacle(view, group, node), view.assignments.get(group.id)
-    if found is None or (found.code == "check_awaited" and known is not None and known.record.owner == node):
-        return 0
-    return _RANKS[found.code]
+    codes, known = [one.code for one in _obstacles(view, group, node)], view.assignments.get(group.id)
+    is_owner = known is not None and known.record.owner == node
+    return 2 * codes.count("check_failed") + (
+        "check_recovering" in codes or ("check_awaited" in codes and not is_owner)
+    )
 
 
 def groups_that_need(view: ClusterView, check: str) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ while fewer than `copies` others can be active. No decision is executed if it mi
 
 from __future__ import annotations
 
-from quorate.core.checks import check_obstacle, failed_reports
+from quorate.core.checks import gains, is_confirmed
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import copy_obstacle, groups_that_need, health_of, working_nodes
 from quorate.core.decision_time import DecisionTime
@@ -19,7 +19,6 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.failed_check import has_passed_since
 from quorate.core.failover.limit import failover_limit, failover_pause_s
 from quorate.core.failover.lost_owner import stays_offline
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
@@ -215,13 +214,11 @@ class _Copies:
     def _failed_check(self, now: Assignment, other: int) -> Reason | None:
         """Return the check that has failed on the node of a copy, if the other node has passed it since."""
         view, group = self._view, self._group
-        failed = failed_reports(view, group, now.owner)
-        if not failed or check_obstacle(view, group, other) is not None or group.locked_from_moving:
+        found = gains(view, group, now.owner, other)
+        if not found or group.locked_from_moving or not all(is_confirmed(view, gain, other) for gain in found):
             return None
-        if not all(has_passed_since(view, check, other, known.revision) for check, known in failed.items()):
-            return None
-        why = check_obstacle(view, group, now.owner)
-        if why is not None and (obstacle := obstacle_to_end(view, now, why)) is not None:
+        why = found[0]
+        if (obstacle := obstacle_to_end(view, now, why)) is not None:
             self._waits += (why, obstacle)
             return None
         return why

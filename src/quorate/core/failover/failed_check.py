@@ -6,11 +6,10 @@ nodes lose their gateway, nothing moves, although they notice the loss at differ
 
 from __future__ import annotations
 
-from quorate.core.checks import check_obstacle, check_report, failed_reports
-from quorate.core.cluster_view import ClusterView
+from quorate.core.checks import check_obstacle, failed_reports, gains, is_confirmed
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
-from quorate.core.placement.choose import choose
+from quorate.core.placement.choose import choose, place
 from quorate.core.placement.filters import BY_OTHERS
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
@@ -33,25 +32,21 @@ def leave_failing_node(
         one for one in failures if one.code == "failed_there" and one.detail == incarnation_of(view, one.node)
     )
     without = frozenset({now.owner, *(one.node for one in tried)})
-    best, against = choose(placement_state, group, "move", owner=now.owner, without=without)
-    if best is None or check_obstacle(view, group, best.node) is not None:
-        obstacles = (*tried, *(one for one in against if one.code in BY_OTHERS))
-        waits = [one for one in obstacles if check_obstacle(view, group, one.node) is None]
+    placement = place(placement_state, group, "move", owner=now.owner, without=without)
+    best = next((one for one in placement.candidates if gains(view, group, now.owner, one.node)), None)
+    if best is None:
+        obstacles = (*tried, *(one for one in placement.against if one.code in BY_OTHERS))
+        waits = [one for one in obstacles if gains(view, group, now.owner, one.node)]
         return DecisionResult(waits=(why, *waits)) if waits else None
+    why, *more = gains(view, group, now.owner, best.node)
     # The best node is awaited. Otherwise the node that answers first would get all groups.
-    for check, known in failed.items():
-        if not has_passed_since(view, check, best.node, known.revision):
-            return DecisionResult(waits=(why, Reason(code="check_repeated", node=best.node, subject=check)))
+    for gain in (why, *more):
+        if not is_confirmed(view, gain, best.node):
+            return DecisionResult(waits=(why, Reason(code="check_repeated", node=best.node, subject=gain.subject)))
     if not group.is_core and placement_state.drain_limit_reached(now.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=now.owner)))
     made = stop_assignment(now, best.node, "check_failed", (why, best.reason), decision_time)
     return assignment_result(replace(made, no_failback_to=tried, returns_to=now.owner), now.owner, best.node)
-
-
-def has_passed_since(view: ClusterView, check: str, node: int, revision: int) -> bool:
-    """Return True if a try of the check has succeeded on the node after the node saw this revision."""
-    known = check_report(view, check, node)
-    return known is not None and known.record.tried_at_revision >= revision
 
 
 def would_leave(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
@@ -59,6 +54,6 @@ def would_leave(placement_state: PlacementState, group: GroupSpec, node: int) ->
     view = placement_state.view
     if not failed_reports(view, group, node):
         return None
-    best, _ = choose(placement_state, group, "move", without=frozenset({node}), runs=True)
-    is_better = best is not None and check_obstacle(view, group, best.node) is None
-    return check_obstacle(view, group, node) if is_better else None
+    no_better = frozenset(other for other in view.nodes if not gains(view, group, node, other))
+    best, _ = choose(placement_state, group, "move", without=no_better, runs=True)
+    return None if best is None else next(iter(gains(view, group, node, best.node)), None)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Literal
 
-from quorate.core.checks import check_obstacle, check_rank
+from quorate.core.checks import check_obstacle, check_rank, check_report
 from quorate.core.occupancy import APART, SPREAD
 from quorate.core.placement.filters import apart_conflict, companions, enforced_apart
 from quorate.core.placement.readers import has_primary, reads_replicas
@@ -57,7 +57,7 @@ def rules(placement_state: PlacementState, group: GroupSpec, nodes: list[int], m
     ]
     if group.needs_checks:
         ranks_by_checks = [check_rank(placement_state.view, group, node) for node in nodes]
-        found.append(Rule(ranks_by_checks, partial(_checks, placement_state, group)))
+        found.append(Rule(ranks_by_checks, partial(_checks, placement_state, group, min(ranks_by_checks, default=0))))
     if group.anti_affinity_class_names and not enforced_apart(placement_state, group):
         found.append(
             Rule(
@@ -134,10 +134,14 @@ def _stalled(resource: str, node: int, number: int) -> Reason:
     return Reason(code="replica_behind" if number else "replica_not_stalled", node=node, subject=resource)
 
 
-def _checks(placement_state: PlacementState, group: GroupSpec, node: int, number: int) -> Reason:
-    del number  # a node that has not passed can still be the best one
-    passed = Reason(code="checks_passed", node=node, subject=", ".join(group.needs_checks))
-    return check_obstacle(placement_state.view, group, node) or passed
+def _checks(placement_state: PlacementState, group: GroupSpec, best: int, node: int, number: int) -> Reason:
+    """Return what speaks for a node with the best rank, or else against the node."""
+    view = placement_state.view
+    passed = [
+        one for one in group.needs_checks if (known := check_report(view, one, node)) and known.record.state == "passed"
+    ]
+    against = None if passed and number == best else check_obstacle(view, group, node)
+    return against or Reason(code="checks_passed", node=node, subject=", ".join(passed))
 
 
 def _owned(node: int, number: int) -> Reason:
