@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 from promises import check_one_owner
-from real_nodes.made_labs import namespaced
+from real_nodes.made_labs import namespaced, shown
 from real_nodes.under_watch import Cluster, until
 from servers import cloud_program
 
@@ -221,3 +221,37 @@ def test_pause_of_30_s_stops_nothing_with_the_recommended_lease(cluster: Routed)
     cluster.until_coordinator_decides_again("node2", "node3")
     assert cluster.execute("node1", "ss", "-Hltnp", "sport = 61000 or sport = 8001") == before != ""
     assert cluster.holders("192.0.2.13", *NODES) == ["node1"]
+
+
+def test_router_sends_nothing_to_a_copy_that_fails_its_health_check_or_a_check_of_its_node(cluster: Routed) -> None:
+    address = "192.0.2.15"
+    cluster.start_birds("client", *NODES)
+    for node in NODES:
+        cluster.execute(node, "sh", "-c", "mkdir /run/web && touch /run/web/health /run/uplink")
+    cluster.quorate("check create uplink --user nobody", "command:/usr/bin/test -e /run/uplink")
+    cluster.quorate("group create web copies=all needs_checks=uplink")
+    program = f"command_line={sys.executable} -m http.server --directory /run/web 8001"
+    server = "resource create server --group web --type generic_application user=root"
+    cluster.quorate(f"{server} --health-check http://127.0.0.1:8001/health", program)
+    cluster.quorate(
+        f"resource create address --group web --type ip_address --depends-on server way=routed address={address}"
+    )
+    cluster.quorate("group start web --wait")
+    cluster.until_routed_to(address, *NODES)
+
+    cluster.execute("node3", "rm", "/run/web/health")
+    why = "on node3: its health check does not pass"
+    until("the server has restarted", lambda: why in str(shown(cluster.lab, "status").get("problems")), 90)
+    cluster.execute("node2", "rm", "/run/uplink")
+    cluster.until_routed_to(address, "node1")
+    until("the check is named", lambda: "not pass check uplink" in cluster.quorate("explain group web@node2"))
+    print(
+        cluster.quorate("explain group web@node2"),
+        cluster.quorate("explain group web@node3"),
+        shown(cluster.lab, "status")["problems"],
+    )  # TEMP
+
+    cluster.execute("node1", "rm", "/run/web/health")
+    cluster.until_routed_to(address, "node2")  # its server is the last one that works
+    cluster.execute("node3", "touch", "/run/web/health")
+    cluster.until_routed_to(address, "node3")

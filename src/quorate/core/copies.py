@@ -9,7 +9,8 @@ from quorate.model.resources.copies import AT, copy_id, copy_node, stored_id
 from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
 
 CopyHealth = Literal["works", "starts", "failed", "absent"]
-"""*starts*: the copy starts or restarts. *failed*: it has no restart left. *absent*: it does not run, or stops."""
+"""*starts*: the copy starts or restarts. *failed*: it has no restart left. *absent*: it does not run, stops, or has
+withdrawn because a check of its node has failed."""
 
 
 def health_of(view: ClusterView, copy: str) -> CopyHealth:
@@ -33,7 +34,9 @@ def health_of(view: ClusterView, copy: str) -> CopyHealth:
     is_lasting = fact.gives_up is not None or any(
         one.exhausted or one.retries or one.state == "unable_to_stop" for one in down
     )
-    return "failed" if is_lasting and fact.clear_failures == intent.clear_failures else "starts"
+    if is_lasting and fact.clear_failures == intent.clear_failures:
+        return "failed"
+    return "absent" if any(one.awaits_node_check for one in down) else "starts"
 
 
 def working_nodes(view: ClusterView, group: str) -> list[int]:

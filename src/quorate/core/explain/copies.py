@@ -12,7 +12,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import copy_id
-from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
+from quorate.model.resources.workload import GroupSpec, Reason, ResourceFact, should_be_online, wants_online
 from quorate.model.shown_text import counted
 
 
@@ -55,8 +55,10 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
         is_meant = rule is None or rule.code not in {"not_possible_owner", "label_missing"}
         possible += is_meant
         if copy in view.groups and view.owner_is_up(view.assignments[copy].record):
-            is_missing = health_of(view, copy) == "failed" and len(working) < group.copies
+            is_missing = _is_broken(view, copy) and len(working) < group.copies
             why = _trouble(view, group, copy, [one for one in waits if one.node == node])
+            if is_missing and not why:
+                why = f"the copy on {node_name(view, node)} has failed"
             nodes.append(NodeCopy(node, copy, why, is_missing))
         elif not wants_online(intent) or node in intent.stopped_on:
             nodes.append(NodeCopy(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
@@ -70,6 +72,27 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
     return Copies(tuple(working), min(group.copies, possible), tuple(nodes))
 
 
+def _is_broken(view: ClusterView, copy: str) -> bool:
+    """Return True if a copy does not work, and that is neither an ordinary start nor a stop."""
+    health, fact = health_of(view, copy), view.fact(view.assignments[copy].record)
+    reports = fact.resources.values() if fact is not None and health != "works" else ()
+    return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
+
+
+def withdrawal_words(view: ClusterView, name: str, why: Reason) -> str:
+    """Return why a copy keeps a resource offline."""
+    return f"resource {name} is withdrawn: {in_words(view, why)}"
+
+
+def _error_of(report: ResourceFact) -> str:
+    if report.awaits_check:
+        problem = (report.flags.check.problem if report.flags.check is not None else "") or report.last_failure
+        return f"its health check does not pass: {problem}" if problem else "its health check has not passed yet"
+    if report.state == "online" or report.withdrawn is not None:
+        return ""
+    return report.detail or report.last_failure
+
+
 def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]) -> str:
     now = view.assignments[copy].record
     fact, members = view.fact(now), view.resources_of[copy]
@@ -78,7 +101,9 @@ def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]
     ]:
         return f"resource {stopped[0]} is stopped on request"
     for resource, report in fact.resources.items() if fact is not None else ():
-        if report.state != "online" and resource in members and (detail := report.detail or report.last_failure):
+        if resource in members and report.withdrawn is not None and report.awaits_node_check:
+            return withdrawal_words(view, members[resource].name, report.withdrawn)
+        if resource in members and (detail := _error_of(report)):
             return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"
     lacking = copy_obstacle(view, group, now.owner)
     reasons = now.reasons if now.phase == "hold" else waits or ([lacking] if lacking is not None else [])

@@ -16,7 +16,7 @@ from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
 from quorate.core.explain.commits import waiting_commits
-from quorate.core.explain.copies import describe_copies
+from quorate.core.explain.copies import describe_copies, withdrawal_words
 from quorate.core.explain.health_check import check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
@@ -419,6 +419,9 @@ def _explain_resource(
     own = shlex.quote(view.resource_name(view.resources[stored_id(resource.id)].record))
     if not should_be_online(resource, view.intent(group.id)):
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
+    if state is not None and (why := state.withdrawn) is not None:
+        repair = f"repair what the check reports: quorate check show {shlex.quote(why.subject)}"
+        return (withdrawal_words(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
     if (state is None or state.state == "offline") and creates_first_data(view, resource):
         return (f"resource {resource.name} is new, and {CREATING}",), ("wait: it then starts by itself",)
     told, it = [_resource_words(view, resource.name, resource.id, group.id, state)], resource.name

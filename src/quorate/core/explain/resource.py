@@ -8,6 +8,7 @@ import shlex
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
+from quorate.core.explain.copies import withdrawal_words
 from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
 from quorate.core.failover.limit import next_failover_s
@@ -179,6 +180,8 @@ def _waits(
             f"find the reason: quorate explain group {shlex.quote(view.groups[resource.group].record.name)}"
         )
         return ["its group is on hold"]
+    if state is not None and state.withdrawn is not None:
+        sentences.append(withdrawal_words(view, resource.name, state.withdrawn))
     missing = missing_providers(view, resource, fact)
     if missing:
         sentences.append(f"it depends on {missing}, which is not online")

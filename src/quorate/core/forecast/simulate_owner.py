@@ -16,6 +16,7 @@ from quorate.core.group_run.commands import BringOnline, Command, End, Respecify
 from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.group_run.run import GroupRun
+from quorate.core.group_run.withdrawal import withdrawal_of
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import Assignment, GroupFact, ResourceState, should_be_online
 
@@ -70,6 +71,8 @@ def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tu
     by_hand = in_maintenance(view, now.group, now.owner, wall_s) is not None
     ignored_failures = frozenset(maintained(view, now.group, wall_s))
     proven_digests = proven_anywhere(view, now.group)
+    reports = last_fact.record.resources.values() if last_fact is not None else ()
+    withdrawal = withdrawal_of(view, now) if any(one.withdrawn for one in reports) else None  # new starts succeed
 
     def step(clock: float) -> tuple[tuple[Command, ...], GroupFact, float | None]:
         return run.step(
@@ -82,6 +85,7 @@ def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tu
             in_maintenance=by_hand,
             maintained=ignored_failures,
             proven_anywhere=proven_digests,
+            withdrawal=withdrawal,
             wall_s=wall_s,
         )
 

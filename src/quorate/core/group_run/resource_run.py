@@ -12,6 +12,7 @@ from quorate.model.resources.workload import (
     FAILED_STATES,
     NO_FLAGS,
     STOPPED_STATES,
+    Reason,
     ResourceFact,
     ResourceFlags,
     ResourceSpec,
@@ -51,6 +52,7 @@ class ResourceRun(MutableState):
     failing_for_good: bool = False
     is_spare: bool = False
     """As in `ResourceFact`."""
+    withdrawn: Reason | None = None
     last_fail_request: str = ""
     """Id of the newest request to let the resource fail that the owner has carried out."""
     embedded_at: float | None = None
@@ -240,6 +242,7 @@ class ResourceRun(MutableState):
         fact = ResourceFact(
             state=self.state,
             detail=self.detail,
+            withdrawn=self.withdrawn,
             restarts=len(self.counts.restarts),
             restart_at_s=self.restart_at_s,
             failures=self.failures,

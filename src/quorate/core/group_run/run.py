@@ -17,6 +17,7 @@ from quorate.core.group_run.durations import Durations
 from quorate.core.group_run.failing import end_failing, gives_up
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
+from quorate.core.group_run.withdrawal import Withdrawal
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import replace
 from quorate.model.resources.probation import group_digest_of
@@ -135,6 +136,7 @@ class GroupRun:
         unknown: frozenset[str] = frozenset(),
         promotions: Mapping[str, Promotion | None] = MappingProxyType({}),
         proven_anywhere: Mapping[str, frozenset[str]] = MappingProxyType({}),
+        withdrawal: Withdrawal | None = None,
         wall_s: float = 0.0,
     ) -> tuple[tuple[Command, ...], GroupFact, float | None]:
         """Return the commands for the hosts, the fact to report, and the time at which `step` must be called again.
@@ -147,6 +149,7 @@ class GroupRun:
         - `promotions`: how each replicated resource begins as primary; None if it must not start yet
         - `proven_anywhere`: the specifications with which each resource has been online on any node
           (`core.group_run.probation`)
+        - `withdrawal`: set if this is a copy whose traffic another copy can take
         - `wall_s`: the wall time, for reports to people
         """
         paused = paused or in_maintenance
@@ -159,6 +162,7 @@ class GroupRun:
         stopping = assignment.phase != "run"
         restarting = self._stopping_for_restart(assignment.number, intent)
         wanted = {r: not (stopping or r in restarting) and should_be_online(one, intent) for r, one in members.items()}
+        wanted |= self._withdraw(None if in_maintenance else withdrawal, members, wanted, maintained)
         due = self._apply_policy(now, members, wanted, paused=paused)
         resource_order = ResourceOrder(members, self.resources, wanted, paused=paused)
         for resource, run in self.resources.items():
@@ -219,6 +223,20 @@ class GroupRun:
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")
         return spec
+
+    def _withdraw(
+        self,
+        withdrawal: Withdrawal | None,
+        members: Mapping[str, ResourceSpec],
+        wanted: Mapping[str, bool],
+        maintained: frozenset[str],
+    ) -> dict[str, bool]:
+        """Note which resources are withdrawn, and return the changes to `wanted`."""
+        managed = {r: is_wanted and r not in maintained for r, is_wanted in wanted.items()}
+        reasons = withdrawal.reasons(members, self.resources, managed) if withdrawal is not None else {}
+        for resource, run in self.resources.items():
+            run.withdrawn = reasons.get(resource)
+        return dict.fromkeys(reasons, False)
 
     def _stopping_for_restart(self, number: int, intent: GroupIntent) -> set[str]:
         """Return the resources that somebody wants to restart, and that have not stopped since."""

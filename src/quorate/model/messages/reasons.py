@@ -91,6 +91,11 @@ REASONS: Final[Messages] = {
         "the copy of {subject:GROUP} on {node} is still starting",
         cause="The group names GROUP in `needs_copy_of`. It starts there when that copy is online.",
     ),
+    "server_not_ready": Message(
+        "resource {subject:RESOURCE} does not work yet, so other copies get the traffic",
+        cause="A copy withdraws its addresses and probe ports until its critical resources run and pass their health "
+        "checks.",
+    ),
     "copy_stays": Message(
         "a copy does not move to {node}",
         cause="Each copy of a group belongs to one node. Another node gets a copy of its own.",

@@ -364,6 +364,8 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     """The wall time of the last change of state, by the owner's clock. 0.0 means unknown."""
     is_spare: bool = False
     """True if the resource cannot run on this node, and the group uses an alternative. The group counts as online."""
+    withdrawn: Reason | None = None
+    """Why a copy keeps this resource offline, so that other copies get the traffic."""
     last_failure: str = ""
     failed_at_s: float = 0.0
     fail_request: str = ""
@@ -393,6 +395,11 @@ class ResourceFact(Value, frozen=True, kw_only=True):
         """True if the resource has started, but does not work yet: its proven health check has not passed since."""
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
+
+    @property
+    def awaits_node_check(self) -> bool:
+        """True if the resource is withdrawn until its node passes a check."""
+        return self.withdrawn is not None and self.withdrawn.code != "server_not_ready"
 
     @property
     def working_state(self) -> ResourceState:

@@ -19,6 +19,7 @@ from quorate.core.group_run.durations import last_durations
 from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import maintained, next_resource_maintenance_end_s
 from quorate.core.group_run.start_order import StartOrder
+from quorate.core.group_run.withdrawal import entries_of, withdrawal_of
 from quorate.core.placement.choose import place
 from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.model import keys
@@ -79,7 +80,7 @@ class GroupOwner:
         self.due: dict[str, float] = {}
         """The time when each group must be checked again, in seconds since boot."""
         self.delayed_groups: set[str] = set()
-        """Groups that wait for other groups before they start. After every change, these groups are checked again."""
+        """Groups that wait for other groups, or that watch other copies. They are checked again after every change."""
         self._begun: dict[str, int] = {}
         """For each group, the number of the assignment under which it was allowed to start, or was already running."""
         self.all_offline_requested = False
@@ -165,8 +166,11 @@ class GroupOwner:
             unknown=frozenset(missing),
             promotions=promotions,
             proven_anywhere=proven_anywhere(self._view, group),
+            withdrawal=withdrawal_of(self._view, assignment),
             wall_s=self._wall_s(),
         )
+        if entries_of(self._view, group):
+            self.delayed_groups.add(group)
         for over_s in (
             maintenance_end_s(self._view, group, self.node, order.wall_s),
             next_resource_maintenance_end_s(maintained_resources),

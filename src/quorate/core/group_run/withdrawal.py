@@ -1,0 +1,93 @@
+"""Decide when a copy withdraws the resources that attract traffic: routed addresses and probe ports (decision 0276).
+
+A copy withdraws only in favour of a better copy that works. So a check that fails everywhere stops nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.core.checks import gains, is_confirmed
+from quorate.core.cluster_view import ClusterView
+from quorate.core.copies import is_copy, working_nodes
+from quorate.core.group_run.resource_run import ResourceRun
+from quorate.model.base import LocalValue
+from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
+
+ENTRY_TYPES: Final = frozenset({"ip_address", "probe_port"})
+"""The types that attract traffic. In a copy, each address is routed."""
+
+
+class Withdrawal(LocalValue):
+    """Says that another copy can take the traffic of this one."""
+
+    entries: frozenset[str]
+    """The resources that attract traffic."""
+    node_check: Reason | None
+    """The check that has failed on this node, and that a working copy passes."""
+
+    def reasons(
+        self, members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceRun], wanted: Mapping[str, bool]
+    ) -> dict[str, Reason]:
+        """Return the resources that must be offline now, each with the reason."""
+        needing = self._needing(members)
+        servers = (spec for own, spec in members.items() if own not in needing and wanted[own] and spec.critical)
+        broken = (Reason(code="server_not_ready", subject=spec.name) for spec in servers if not _works(runs[spec.id]))
+        why = self.node_check or next(broken, None)
+        return {own: why for own in self.entries if why is not None and wanted[own]}
+
+    def _needing(self, members: Mapping[str, ResourceSpec]) -> set[str]:
+        """Return the entries, and the resources that could not start or pass their health check without them."""
+        addresses = [str(one) for own in self.entries if (one := members[own].properties.get("address"))]
+        found = set(self.entries)
+        while more := {
+            own
+            for own, spec in members.items()
+            if own not in found and any(map(found.intersection, (spec.starts_after, *spec.depends_on)))
+        }:
+            found |= more
+        return found | {own for own, spec in members.items() if any(one in spec.health_check for one in addresses)}
+
+
+def _works(run: ResourceRun) -> bool:
+    check = run.flags.check
+    has_passed = not run.check_is_proven or (check is not None and check.has_passed)
+    if not run.known and run.state == "offline":
+        return True  # a new service has no report from the host yet
+    return run.is_spare or (run.state == "online" and has_passed)
+
+
+def entries_of(view: ClusterView, group: str) -> frozenset[str]:
+    """Return the resources with which a copy attracts traffic. Other groups have none."""
+    members = view.resources_of.get(group, {}) if is_copy(group) else {}
+    return frozenset(own for own, spec in members.items() if spec.type in ENTRY_TYPES)
+
+
+def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
+    """Return None unless this is a copy whose traffic another copy can take."""
+    if not (entries := entries_of(view, now.group)):
+        return None
+    group, fact = view.groups[now.group].record, view.fact(now)
+    others = [
+        node
+        for node in working_nodes(view, stored_id(group.id))
+        if node != now.owner and _attracts(view, group.id, node)
+    ]
+    has_withdrawn = fact is not None and any(one.awaits_node_check for one in fact.resources.values())
+    found = (
+        gain
+        for other in others
+        for gain in gains(view, group, now.owner, other, recovering=has_withdrawn)
+        if has_withdrawn or is_confirmed(view, gain, other)
+    )
+    return Withdrawal(entries, next(found, None)) if others else None
+
+
+def _attracts(view: ClusterView, group: str, node: int) -> bool:
+    """Return True if all entries of the working copy on that node are online. They need not be critical."""
+    copy = copy_id(stored_id(group), node)
+    facts, members = view.facts[node, copy].record.resources, view.resources_of[copy]
+    wanted = (own for own in entries_of(view, copy) if should_be_online(members[own], view.intent(copy)))
+    return all(own in facts and facts[own].state == "online" for own in wanted)
