@@ -7,18 +7,16 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import namespaced, quorate_output, shown
+from real_nodes.made_labs import namespaced, quorate_output, shown, wrap_etcd
 from real_nodes.under_watch import Cluster, until
 
 import quorate
-from quorate.adapters.etcd.program import find_binary
 from quorate.lab import backends
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK
 from quorate.lab.scenario import PROGRAM
@@ -110,7 +108,11 @@ def watched(name: str) -> Iterator[Site]:
         assert {one["state"] for one in site.received("/monitor")} == {"alive"}
 
 
-def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not() -> None:
+def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stopped = tmp_path / "stopped"
+    wrap_etcd(tmp_path, monkeypatch, f"test -e {stopped} && exit 1")
     with watched("alert-votes") as site:
         lab = site.lab
         for node in NODES[1:]:
@@ -126,13 +128,11 @@ def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not()
         site.until_heartbeats(4)
         assert len(site.alerts("began")) == 1
 
-        etcd = str(find_binary(os.environ))
+        stopped.touch()
         for node in NODES:
-            site.execute(node, "mount", "--bind", "/bin/false", etcd)
             lab.kill(node, ["etcd"])
         with site.reported("has had no answer", "hears all other nodes", "its groups keep running"):
-            for node in NODES:
-                site.execute(node, "umount", "--lazy", etcd)
+            stopped.unlink()
 
 
 def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are_reported() -> None:

@@ -16,6 +16,7 @@ import pytest
 from own_user import OWN_USER
 from real_nodes.logs_of_failed_tests import ends_of_logs
 
+from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, find_binary
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import FOLDER_ENVIRONMENT
@@ -161,3 +162,11 @@ def run_program(lab: Lab, group: str, command: str, *options: str, on: int = 1, 
     words = ("--group", group, *A_PROGRAM, "--set", f"command_line={command}")
     quorate_output(lab, on, "resource", "create", resource, *words)
     quorate_output(lab, on, "group", "start", group, "--wait")
+
+
+def wrap_etcd(folder: Path, environment: pytest.MonkeyPatch, line: str) -> None:
+    """Let the nodes of the next lab run this shell command before each start of etcd."""
+    script = folder / "etcd"
+    script.write_text(f'#!/bin/sh\n{line}\nexec {find_binary(os.environ)} "$@"\n')
+    script.chmod(0o755)
+    environment.setenv(BINARY_ENVIRONMENT, str(script))

@@ -9,6 +9,7 @@ from pathlib import Path
 from in_memory.commands_run import refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
+from loop_clock import leap
 from twins.alerts_memory import MemoryAlertSender
 
 from quorate.client.connection import ANSWER_LIMIT_S
@@ -130,6 +131,20 @@ async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) ->
         tested = await check_receiver(world, "slow", limit_s=0.01)
         assert (tested.succeeded, tested.problem) == (False, "no answer within 0.01 s")
         assert TEST_LIMIT_S < ANSWER_LIMIT_S, "the answer must come before the client gives up"
+
+
+async def test_one_slow_search_does_not_delay_the_next_alert_for_minutes(tmp_path: Path) -> None:
+    async def read() -> list[Problem]:
+        leap(4)
+        return [error("owner_down", where="group.web", node="node2")]
+
+    async with faces_world(tmp_path) as world:
+        context = GivenContext(world.view, world.store)
+        context.clock = world.wall_time_s
+        task = AlertTask(context, world.alert_sender, world.secret_keys, read, world.entropy)
+        assert not await task.look(0.0)
+        world.now_s += 30
+        assert await task.look(30.0)
 
 
 async def no_problems() -> list[Problem]:

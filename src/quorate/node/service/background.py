@@ -224,7 +224,6 @@ class BackgroundTasks:
 
     async def _read_problems(self) -> tuple[Problem, ...]:
         """Return all present problems of the cluster. In a large cluster, that takes a thread a second."""
-        await self._context.give_way()
         await in_thread(importlib.import_module, "quorate.control.queries.status")  # large, so not at the start
         from quorate.control.execution.read_context import run_in_thread
         from quorate.control.queries.status import cluster_status

@@ -10,7 +10,6 @@ waits for this module.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
@@ -35,7 +34,7 @@ TICK_S: Final = 2.0
 QUIET_S: Final = 30.0
 """How often the problems are read if the database does not change (seconds). Some problems come with time alone."""
 SHARE: Final = 0.02
-"""The largest share of its time that this task spends on reading the problems. A large cluster needs a second."""
+"""The share of its time that this task may spend on reading the problems, but no pause is longer than `QUIET_S`."""
 REPLICA_S: Final = 0.3
 """The replica has a new alert after this time (seconds)."""
 
@@ -93,7 +92,7 @@ class AlertTask:
                     self.cannot_record = False
                     continue
                 try:
-                    if await self.look(time.monotonic()):
+                    if await self.look(asyncio.get_running_loop().time()):
                         await asyncio.sleep(REPLICA_S)
                     self.send_due(deliveries)
                     await self.record_results()
@@ -115,10 +114,12 @@ class AlertTask:
         return has_changes
 
     async def _record_changes(self, revision: int, now_s: float) -> bool:
-        began_s = time.monotonic()
+        await self._context.give_way()
+        began_s = asyncio.get_running_loop().time()
         problems = await self._read_problems()
-        took_s = time.monotonic() - began_s
-        self._seen_revision, self._quiet_until_s, self._next_look_s = revision, now_s + QUIET_S, now_s + took_s / SHARE
+        took_s = asyncio.get_running_loop().time() - began_s
+        self._seen_revision, self._quiet_until_s = revision, now_s + QUIET_S
+        self._next_look_s = now_s + min(took_s / SHARE, QUIET_S)
         wall_s = self._context.wall_time_s()
         found = self._watch.update(
             self._view, problems, wall_s, lambda: make_change_id(wall_s, self._entropy(RANDOM_BYTES))
