@@ -56,6 +56,7 @@ nav:
       - howto/place-groups.md
       - howto/checks-and-labels.md
       - howto/alerts.md
+      - howto/proxy.md
       - howto/metrics.md
       - howto/back-up.md
       - howto/upgrade.md

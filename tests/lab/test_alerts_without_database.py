@@ -13,10 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import namespaced, quorate_output, shown, wrap_etcd
+from real_nodes.made_labs import namespaced, quorate, quorate_output, shown, wrap_etcd
 from real_nodes.under_watch import Cluster, until
 
-import quorate
 from quorate.lab import backends
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK
 from quorate.lab.scenario import PROGRAM
@@ -140,7 +139,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         lab = site.lab
         until(
             "the local copy has the receiver",
-            lambda: "spec/alert/ops" in str(shown(lab, "cluster", "show-copy", on=3)),
+            lambda: "spec/alert/ops" in quorate(lab, 3, "cluster", "show-copy", "--json").stdout,
             LIMIT_S,
         )
         for node in NODES:
@@ -165,7 +164,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
 
 def test_full_database_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # With the shipped quota, the test would have to write 2 GiB to each node.
-    source = shutil.copytree(Path(quorate.__file__).parent, tmp_path / "quorate") / "adapters/etcd/program.py"
+    source = shutil.copytree(Path(backends.__file__).parents[1], tmp_path / "quorate") / "adapters/etcd/program.py"
     source.write_text(source.read_text().replace("QUOTA_BYTES = 2 * 1024**3", "QUOTA_BYTES = 8 * 1024**2"))
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=":")
     with watched("alert-full") as site:

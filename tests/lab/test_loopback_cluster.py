@@ -22,7 +22,7 @@ from quorate.adapters.process.proc import stat_fields
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
-from quorate.node.processor_priority import NICE
+from quorate.runtime.process_setup import NICE
 
 pytestmark = pytest.mark.etcd
 

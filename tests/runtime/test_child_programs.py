@@ -122,7 +122,7 @@ async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None
 
 
 async def test_owned_program_that_ignores_sigterm_is_killed() -> None:
-    process = await start_owned(("sh", "-c", "trap '' TERM; echo ready; exec sleep 600"), line_bytes=100)
+    process = await start_owned(("sh", "-c", "trap '' TERM; echo ready; exec sleep 600"), {}, line_bytes=100)
     assert process.stdout is not None
     assert await process.stdout.readline() == b"ready\n"
     await end_owned(process, 0.05)

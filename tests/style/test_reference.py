@@ -19,9 +19,9 @@ from quorate.model.resources.workload import GroupState, ShownResourceState
 from quorate.model.shown_text import readable
 from quorate.model.topology import InterfaceState, NetworkState
 from quorate.node.config.settings import RANGES, Settings
-from quorate.node.processor_priority import NICE, OUT_OF_MEMORY_SCORE
 from quorate.node.sentinel.processor_groups import NODE_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS
+from quorate.runtime.process_setup import NICE, OUT_OF_MEMORY_SCORE
 from quorate.schema.checks import ShownCheckState
 from quorate.schema.objects import NodeState
 from quorate.schema.resources import RunState

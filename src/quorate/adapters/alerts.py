@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import io
-import os
 import pwd
 import socket
 import ssl
@@ -25,6 +24,8 @@ from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
+from quorate.runtime.process_setup import fixed_environment
+from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread, stop_if_abandoned
 from quorate.runtime.tls_socket import without_leak
 
@@ -37,7 +38,6 @@ MOST_CHARACTERS: Final = 300
 """The largest number of characters of an answer or of a program's output that a problem contains."""
 MOST_BYTES: Final = 65_536
 """How much is read of the answers of a mail server or webhook, and how much is kept of a program's output."""
-PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 class RealAlertSender:
@@ -141,7 +141,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
     url, body = secrets.get("url") or receiver.target, encode(message)
     request = HttpRequest("POST", url, limit_s=LIMIT_S, most_bytes=MOST_BYTES, cuts=True, headers=headers, body=body)
     try:
-        async with contextlib.aclosing(HttpClient(tls=True)) as http:
+        async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
             answer = await http.send(request)
     except NoAnswer as problem:
         return f"no answer within {LIMIT_S:g} s" if problem.is_late else _short(str(problem), secrets)
@@ -166,9 +166,9 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
             most_bytes=MOST_BYTES,
             keeps_end=True,
             input=encode(message),
-            environment={"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": account.pw_dir, "USER": account.pw_name},
+            environment=fixed_environment(account) | Proxy.of_node().for_programs(),
             folder="/",
-            user=(account.pw_uid, account.pw_gid) if os.geteuid() == 0 else None,
+            user=account,
             linger_s=LIMIT_S,  # a script can leave the sending to a program in the background
         ).run()
     except OSError as problem:

@@ -19,8 +19,13 @@ from quorate.model.secret_mask import CUT, SecretMask
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.fencing import AgentAnswer
 from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.process_setup import fixed_environment
+from quorate.runtime.proxy import Proxy
 
-PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
+CLOUD_AGENTS: Final = frozenset(
+    f"fence_{one}" for one in ("aliyun", "aws", "azure_arm", "gce", "ibm_powervs", "ibm_vpc")
+)
+"""The agents that also get the proxy. All others talk to devices of the site, and must not depend on it."""
 MAX_REPORTED_CHARACTERS: Final = 400
 """The number of characters from the end of an agent's output that a report contains."""
 MAX_OUTPUT_BYTES: Final = 1 << 16
@@ -59,7 +64,8 @@ class InstalledAgents:
                 keeps_end=True,
                 input=lines.encode(),
                 errors="in output",
-                environment={"PATH": PATH, "LC_ALL": "C.UTF-8"},
+                environment=fixed_environment() | (Proxy.of_node().for_programs() if agent in CLOUD_AGENTS else {}),
+                is_urgent=True,
                 folder="/",
                 linger_s=limit_s,  # a child of the agent may still be switching the node off
             ).run()

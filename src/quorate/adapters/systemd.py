@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import re
 from pathlib import Path
 from typing import Final
@@ -17,6 +16,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources import unit_forms
 from quorate.model.resources.unit_forms import UnitForm
 from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.process_setup import tool_environment
 
 RUNNING: Final = Path("/run/systemd/system")
 """This folder exists only if systemd is the first process of the machine (sd_booted(3))."""
@@ -182,7 +182,9 @@ async def _systemctl(*words: str, limit_s: float = ANSWER_LIMIT_S) -> str:
 async def _run(words: tuple[str, ...], limit_s: float) -> str:
     command = ("systemctl", "--no-pager", "--no-ask-password", *words)
     try:
-        ended = await ChildProgram(command, limit_s=limit_s, environment={**os.environ, "LC_ALL": "C"}).run()
+        ended = await ChildProgram(
+            command, limit_s=limit_s, environment=tool_environment() | {"LC_ALL": "C"}, is_urgent=True
+        ).run()
     except OSError as problem:
         raise SystemdFailed(f"systemctl cannot be started: {problem}") from problem
     if ended.status is None:  # systemd goes on with its job

@@ -22,6 +22,7 @@ from typing import Final
 
 from quorate.files.control_groups import control_group_folder, kill_processes_in
 from quorate.files.paths import locate_file, make_folder, write_file
+from quorate.runtime.process_setup import tool_environment
 
 PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
@@ -77,7 +78,13 @@ def block_units() -> None:
         path.unlink()
     if files:
         with contextlib.suppress(subprocess.TimeoutExpired):  # the next boot reads the files in any case
-            subprocess.run(("systemctl", "daemon-reload"), stdin=subprocess.DEVNULL, timeout=180, check=False)
+            subprocess.run(
+                ("systemctl", "daemon-reload"),
+                stdin=subprocess.DEVNULL,
+                timeout=180,
+                env=tool_environment(),
+                check=False,
+            )
 
 
 def blocked_units() -> dict[str, Path]:

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.model.shown_text import printable_text
-from quorate.node.processor_priority import can_raise_priority
+from quorate.runtime.process_setup import can_raise_priority
 
 _MCL_CURRENT: Final = 1
 _MCL_FUTURE: Final = 2

@@ -24,6 +24,7 @@ from quorate.resources.packages import install_step
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, limit_properties, number_property
 from quorate.runtime.overriding import override
+from quorate.runtime.proxy import Proxy
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
@@ -246,7 +247,8 @@ class Container(SandboxedService):
 
     async def _podman(self, *words: str, limit_ms: int = CALL_LIMIT_MS) -> CallEnd:
         assert self._sandbox is not None
-        program = Program(arguments=("podman", *words), user="", uses_cluster=False)
+        proxy = Proxy.of_node().for_programs() if words[0] == "pull" else {}
+        program = Program(arguments=("podman", *words), environment=proxy, user="", uses_cluster=False)
         return await self._sandbox.call(program, limit_ms=limit_ms)
 
 

@@ -6,17 +6,21 @@ asyncio is imported late, because `quorate node run` starts a program and should
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
+import pwd
 import select
+import shutil
 import signal
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from typing import IO, TYPE_CHECKING, Final, Literal
 
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.process_setup import launch_prefix, tool_environment
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
@@ -52,10 +56,12 @@ class ChildProgram:
     """Let a program that prints more run on, and keep the last `most_bytes`."""
     input: bytes = b""
     errors: Literal["apart", "in output", "dropped"] = "apart"
-    environment: Mapping[str, str] | None = None
+    environment: Mapping[str, str] = field(default_factory=tool_environment)
+    is_urgent: bool = False
+    """Keep the priority and the cgroup of the service, because a failover can wait for this program."""
     folder: str | None = None
-    user: tuple[int, int] | None = None
-    """The numbers of the user and of its only group."""
+    user: pwd.struct_passwd | None = None
+    """Run as this user, with its primary group only. Without root, the user does not change."""
     descriptors: tuple[int, ...] = ()
     linger_s: float = _STEP_S
     """How long the children of an ended program may keep its output open."""
@@ -103,18 +109,26 @@ class ChildProgram:
         return run.result()
 
 
+def _check_executable(name: str, environment: Mapping[str, str]) -> None:
+    """Raise the OSError of a program that cannot start. Behind a prefix, it would only be an exit status."""
+    if shutil.which(name, path=environment.get("PATH", os.defpath)) is None:
+        number = errno.EACCES if "/" in name and os.access(name, os.F_OK) else errno.ENOENT
+        raise OSError(number, os.strerror(number), name)
+
+
 class _Run:
     """A started program. `living` and `dying` never wait: they yield how long the caller may wait for `events`."""
 
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
         self.events = owned.enter_context(select.epoll())
-        user, group = program.user or (None, None)
+        if prefix := launch_prefix(program.user, is_urgent=program.is_urgent):
+            _check_executable(program.words[0], program.environment)
         self._process = process = subprocess.Popen(
-            program.words, env=program.environment, cwd=program.folder, pass_fds=program.descriptors,
+            (*prefix, *program.words), env=program.environment, cwd=program.folder, pass_fds=program.descriptors,
             stdin=subprocess.PIPE if program.input else subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=_ERRORS[program.errors], bufsize=0,
-            user=user, group=group, extra_groups=program.user and (), start_new_session=True,
+            start_new_session=True,
         )  # fmt: skip
         owned.callback(self._let_go)
         self._output, self._errors = bytearray(), bytearray()
@@ -192,7 +206,12 @@ class _Run:
 
 
 async def start_owned(
-    words: Sequence[str], *, output: IO[bytes] | None = None, descriptors: tuple[int, ...] = (), line_bytes: int = 0
+    words: Sequence[str],
+    environment: Mapping[str, str],
+    *,
+    output: IO[bytes] | None = None,
+    descriptors: tuple[int, ...] = (),
+    line_bytes: int = 0,
 ) -> Process:
     """Start a program that runs until its owner calls `end_owned`, or until this process ends. Raises OSError.
 
@@ -203,7 +222,7 @@ async def start_owned(
 
     streams = subprocess.PIPE if line_bytes else output
     return await asyncio.create_subprocess_exec(
-        "setpriv", "--pdeathsig", "KILL", "--", *words,
+        "setpriv", "--pdeathsig", "KILL", "--", *words, env=environment,
         stdin=subprocess.PIPE if line_bytes else subprocess.DEVNULL, stdout=streams, stderr=streams,
         pass_fds=descriptors, limit=line_bytes or 1, start_new_session=line_bytes > 0,
     )  # fmt: skip

@@ -41,10 +41,13 @@ class HttpClient:
         most_connections: int = 100,
         keep_s: float = 5.0,
         uds: str | None = None,
+        proxy: str | None = None,
         socket_options: SocketOptions = (),
     ) -> None:
         limits = httpx2.Limits(max_connections=most_connections, keepalive_expiry=keep_s)
-        pool = httpx2.AsyncHTTPTransport(tls, trust_env=False, limits=limits, uds=uds, socket_options=socket_options)
+        pool = httpx2.AsyncHTTPTransport(
+            tls, trust_env=False, limits=limits, uds=uds, proxy=proxy, socket_options=socket_options
+        )
         self._http = httpx2.AsyncClient(transport=pool, trust_env=False)
 
     async def aclose(self) -> None:
@@ -73,7 +76,7 @@ class HttpClient:
         async def close_after_failed_handshake(event: str, details: Mapping[str, Any]) -> None:
             if event == "connection.connect_tcp.complete":
                 connected.append(details["return_value"])
-            elif event == "connection.start_tls.failed":  # httpx2 does not close it after a cancellation
+            elif event.endswith(".start_tls.failed") and connected:  # httpx2 leaks it after a cancellation
                 await connected.pop().aclose()
 
         with _failures():

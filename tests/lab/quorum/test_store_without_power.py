@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from promises import FINDINGS, check_nothing_lost
 from real_nodes import store_prober
-from real_nodes.made_labs import namespaced, sync_disk
+from real_nodes.made_labs import namespaced, sync_disk, wrap_etcd
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -58,8 +58,8 @@ def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes(
             until("all nodes vote", lambda: scenario.all_vote(3), LIMIT_S)
 
 
-def test_checker_notices_a_database_that_does_not_sync(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("ETCD_UNSAFE_NO_FSYNC", "true")
+def test_checker_notices_a_database_that_does_not_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    wrap_etcd(tmp_path, monkeypatch, "export ETCD_UNSAFE_NO_FSYNC=true")
     monkeypatch.delenv(FINDINGS, raising=False)  # this loss is on purpose
     with namespaced("d-no-fsync", 1) as scenario:
         sync_disk(scenario.lab, 1)  # otherwise, the whole database would be lost, and could not be asked

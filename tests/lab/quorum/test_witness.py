@@ -20,8 +20,8 @@ from real_nodes.witness_hosts import Witness
 from quorate.lab import failover_phases
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import PROGRAM
-from quorate.node.processor_priority import NICE
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.process_setup import NICE
 
 pytestmark = pytest.mark.etcd
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process.requests import Request, encode
+from quorate.runtime.process_setup import quorate_environment
 
 RESTART_PAUSE_S: Final = 1.0
 """Seconds until a helper is started again that ended within this time after its start."""
@@ -62,7 +63,7 @@ class Helper:
             helper_end.set_inheritable(True)
             words = [sys.executable, "-I", "-S", "-c", _HELPER_CODE, _SOURCE_ROOT]
             words += [str(helper_end.fileno()), str(os.getpid()), self._lease]
-            self.pid = os.posix_spawn(sys.executable, words, os.environ, setsigmask=())  # noqa: TID251 - the sandbox helper
+            self.pid = os.posix_spawn(sys.executable, words, quorate_environment(), setsigmask=())  # noqa: TID251 - the sandbox helper
         self._handle = os.pidfd_open(self.pid)
         self._started_s = self._loop.time()
         self._loop.add_reader(self._handle, self._ended)

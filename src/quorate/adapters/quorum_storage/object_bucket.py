@@ -24,6 +24,7 @@ from quorate.adapters.quorum_storage.witness_credentials import Credentials
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES
+from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import Pool, belonging_to, in_thread
 
 if TYPE_CHECKING:
@@ -176,15 +177,15 @@ class Bucket:
 
         obstore would send a batch of deletions to the whole account, but the signature is valid only for one container.
         """
-        from urllib.request import getproxies, proxy_bypass  # noqa: TID251 - they send no request
+        from urllib.request import getproxies  # noqa: TID251 - it sends no request
 
         from quorate.runtime.http_clients import BlockingHttpClient
         from quorate.runtime.http_requests import HttpRequest
 
         assert isinstance(self._address, AzureAddress)
         url = f"{self._address.endpoint}/{self._address.container}/{self.key(name)}?{opened.sas_token}"
-        place = urlsplit(url)  # obstore uses the proxy of the environment, and this request must take the same way
-        proxy = None if proxy_bypass(place.netloc) else getproxies().get(place.scheme)
+        known = getproxies()  # obstore uses the proxy of the environment, and this request must take the same way
+        proxy = Proxy(known.get(urlsplit(url).scheme, ""), known.get("no", "")).url_for(url)
         with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
             status = http.send(HttpRequest("DELETE", url, limit_s=self._limit_s, most_bytes=0, cuts=True)).status
         if status in {401, 403}:

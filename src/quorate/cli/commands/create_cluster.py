@@ -15,6 +15,7 @@ from quorate.cli.terminal import say, say_json
 from quorate.core.authority.timings import PROFILES
 from quorate.model.shown_text import counted
 from quorate.runtime.own_programs import start_command
+from quorate.runtime.process_setup import callers_environment
 
 if TYPE_CHECKING:
     from quorate.core.validation.proposal import Proposal
@@ -173,7 +174,8 @@ def _on_machines(
 
     def run(machine: str, words: Sequence[str], given: bytes) -> Ended:
         try:
-            return ChildProgram(ssh.on(logins[machine], words), limit_s=STEP_LIMIT_S, input=given).run_blocking()
+            command, environment = ssh.on(logins[machine], words), callers_environment()
+            return ChildProgram(command, limit_s=STEP_LIMIT_S, input=given, environment=environment).run_blocking()
         except OSError as problem:
             return Ended(None, b"", b"", str(problem))
 

@@ -102,6 +102,16 @@ PROBLEMS: Final[Messages] = {
         cause="The setting log_level in node.toml is the lowest level that is logged.",
         remedy="set log_level to debug, info, warning or error",
     ),
+    "proxy_bypass_form": Message(
+        "{entry} in no_proxy is not a host, a domain or a subnet",
+        cause="Programs disagree about wildcards and ports in this list. A domain includes its subdomains.",
+        remedy='write it like this: no_proxy = "example.org,10.0.0.0/8"',
+    ),
+    "proxy_form": Message(
+        "the setting proxy is not the URL of an HTTP proxy",
+        cause="The URL has the form `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`.",
+        remedy='write it like this, and percent-encode a password: proxy = "http://proxy.example.org:3128"',
+    ),
     "network_prefix_missing": Message(
         "{given} has no prefix length of a network",
         cause="The prefix length says which other addresses belong to the same network.",

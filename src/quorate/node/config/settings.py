@@ -7,15 +7,17 @@ all of them are reported together. `cluster create` and `node join` write a new 
 from __future__ import annotations
 
 import json
+import re
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from ipaddress import ip_network
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from quorate.model.base import Value
-from quorate.model.problems import Problem, Refused, error, similar_name
+from quorate.model.problems import Problem, Refused, error, quoted, similar_name
 
 
 class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -39,6 +41,8 @@ class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
     log_level: str = ""
     shutdown_limit_s: float = 60.0
     upgrade_automatically: bool = False
+    proxy: str = ""
+    no_proxy: str = ""
 
 
 DESCRIPTIONS: Final = {
@@ -66,6 +70,8 @@ DESCRIPTIONS: Final = {
     "upgrade_automatically": (
         "After a new version was installed, continue with it by itself, while all groups run on. One node at a time."
     ),
+    "proxy": "HTTP proxy for webhooks, object stores, clouds and image pulls, such as http://proxy:3128. Empty: none.",
+    "no_proxy": "Hosts, domains and subnets that this node reaches without the proxy, separated by commas.",
 }
 """What a new node.toml says about each setting."""
 
@@ -132,9 +138,22 @@ def check(raw: dict[str, object], where: str) -> Settings:
             )
     if good.get("log_level", "") not in {"", "debug", "info", "warning", "error"}:
         problems.append(error("log_level_unknown", where=f"{where}: log_level", level=repr(good["log_level"])))
+    problems += _proxy_problems(str(good.get("proxy", "")), str(good.get("no_proxy", "")), where)
     if problems:
         raise Refused(problems)
     return msgspec.convert(good, Settings)
+
+
+def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
+    found = re.fullmatch(r"http://([\w.~%:!$&*+,;=-]+@)?([\w.-]+|\[[0-9a-fA-F:]+\]):(\d{1,5})/?", url, re.ASCII)
+    if url and (found is None or not _PORT[0] <= int(found[3]) <= _PORT[1]):
+        yield error("proxy_form", where=f"{where}: proxy")  # without the value, which can have a password
+    for entry in bypass.replace(",", " ").split():
+        try:
+            ip_network(entry, strict=False)
+        except ValueError:
+            if not re.fullmatch(r"[\w.-]+", entry, re.ASCII):
+                yield error("proxy_bypass_form", where=f"{where}: no_proxy", entry=quoted(entry))
 
 
 def settings_text(chosen: Mapping[str, int | str | float | bool]) -> str:

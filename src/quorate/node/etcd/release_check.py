@@ -20,6 +20,7 @@ from quorate.model.problems import Problem, error
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.process_setup import etcd_environment
 
 ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
 """The releases that `check_version` accepts, in words."""
@@ -63,7 +64,9 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
     if reason := command_problem((binary,), str(Path.cwd())):
         return CheckedEtcd(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
     try:
-        ended = ChildProgram((binary, "--version"), limit_s=ANSWER_LIMIT_S).run_blocking()
+        ended = ChildProgram(
+            (binary, "--version"), limit_s=ANSWER_LIMIT_S, environment=etcd_environment(), is_urgent=True
+        ).run_blocking()
     except OSError:
         return CheckedEtcd(problems=(error("etcd_not_executable", where=binary, file=binary),))
     if ended.status is None:

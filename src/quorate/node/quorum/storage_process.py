@@ -44,6 +44,7 @@ from quorate.node.quorum.storage_server import QuorumStorageServer
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Evidence, Progress, QuorumStorage, StorageLost
 from quorate.runtime.child_programs import end_owned, start_owned
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
@@ -86,7 +87,7 @@ class QuorumMember:
         """
         words = [word.replace(DATA_FOLDER, str(folder)) for word in argv]
         self._started_at = boot_time_s()
-        self._process = await start_owned(words, descriptors=descriptors)
+        self._process = await start_owned(words, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
     async def end(self, *, limit_s: float) -> None:

@@ -33,6 +33,7 @@ from quorate.files.unit_permissions import end_unit, forbid_start, stop_list_pat
 from quorate.node.hardening import log
 from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.holdings import (
     AddressHolding,
     BadHoldingMessage,
@@ -257,7 +258,7 @@ def _end_unit(holding: UnitHolding) -> int:
             return kernel.timer(UNIT_STOP_CHECK_S)
         words = python_module("quorate.resource_host.facilities.unit_stop", holding.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
-        pid = os.posix_spawn(words[0], words, os.environ, file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
+        pid = os.posix_spawn(words[0], words, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
         return os.pidfd_open(pid)
 
 

@@ -25,14 +25,14 @@ from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
 from quorate.node.sentinel.holdings_server import HoldingsServer
 from quorate.node.sentinel.process_rights import ProcessRights
-from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, Child, Children, FormerChild
+from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, SERVICE, Child, Children, FormerChild
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import FORMER_PREFIX
 
-SERVICE: Final = "service"
 SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")
 FORMER_SERVICE: Final = "former-service"
 """The service of the former release, which works until the service of this release has started."""
@@ -59,6 +59,7 @@ class NodeProcesses:
         send: Callable[[channel.Processes], None],
     ) -> None:
         self.children = Children(file_paths.log, self._started, self._ended, self._may_start, ProcessRights(file_paths))
+        self.children.proxy = Proxy(str(options.get("proxy", "")), str(options.get("no_proxy", "")))
         self._file_paths = file_paths
         self._has_console = bool(options.get("console_port", 7404))
         self._selector = selector

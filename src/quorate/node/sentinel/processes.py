@@ -13,7 +13,7 @@ import ctypes
 import os
 import signal
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -21,13 +21,22 @@ from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import state_of
 from quorate.files.growing_logs import MAX_LOG_BYTES, former_log
 from quorate.node.hardening import log
-from quorate.node.processor_priority import raise_priority, reset_priority
 from quorate.node.sentinel.processor_groups import NodeGroups, join_group
+from quorate.runtime.process_setup import (
+    TOOLS_CGROUP,
+    etcd_environment,
+    quorate_environment,
+    raise_priority,
+    reset_priority,
+    service_environment,
+)
+from quorate.runtime.proxy import Proxy
 
 _PR_SET_PDEATHSIG: Final = 1
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 ENDING_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+SERVICE: Final = "service"
 HOST_PREFIX: Final = "host-"
 PAUSE_FIRST_S: Final = 0.05
 PAUSE_LIMIT_S: Final = 5.0
@@ -76,7 +85,6 @@ class Child:
     """True if the process was told to end."""
     replaced: bool = False
     """True if the process may work until its successor takes over. It is not started again."""
-    environment: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +127,7 @@ class Children:
         self._confine = confine
         self.groups: NodeGroups | None = None
         """The control groups for the children. If it is None, they stay in the sentinel's control group."""
+        self.proxy = Proxy()
         self.table: dict[str, Child] = {}
         self._hanging_since: dict[tuple[str, int], float] = {}
 
@@ -273,6 +282,13 @@ class Children:
         child.pid, child.handle, child.started_at = pid, handle, now
         self._on_started(child)
 
+    def _environment(self, name: str) -> dict[str, str]:
+        if name == SERVICE:
+            return service_environment(self.proxy) | ({TOOLS_CGROUP: str(self.groups.tools)} if self.groups else {})
+        if name.startswith(HOST_PREFIX):
+            return quorate_environment() | self.proxy.for_quorate()
+        return etcd_environment() if name in {"etcd", "temporary-member"} else quorate_environment()
+
     def _run_program(self, child: Child, output_path: Path, parent: int) -> None:
         """Run the program in the new process. Never returns."""
         try:
@@ -299,7 +315,7 @@ class Children:
                 kernel.set_timer_slack(DATABASE_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)
             end_with_parent(parent)  # the kernel forgets this when the user changes
-            os.execve(child.argv[0], list(child.argv), {**os.environ, **child.environment})  # noqa: S606
+            os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606
         except OSError as problem:
             os.write(2, f"{child.argv[0]}: {problem}\n".encode())
         finally:

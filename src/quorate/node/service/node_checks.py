@@ -13,6 +13,7 @@ from quorate.model.base import Damaged, decode, encode
 from quorate.model.resources.node_check import PATIENT_LIMIT_S, NodeAnswer, NodeQuestion
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.process_setup import quorate_environment
 
 LIMIT_S: Final = 2.0
 """Seconds until a process that does not answer is killed. Nobody waits longer for its answer."""
@@ -30,7 +31,9 @@ class NodeChecks:
         """Return the answer of the resource type, or None if it does not answer in time."""
         words = python_module("quorate.resource_host.node_check")
         limit_s = PATIENT_LIMIT_S if question.is_patient else self._limit_s
-        program = ChildProgram(words, limit_s=limit_s, input=encode(question), errors="dropped")
+        program = ChildProgram(
+            words, limit_s=limit_s, input=encode(question), errors="dropped", environment=quorate_environment()
+        )
         try:
             async with asyncio.timeout(limit_s), self._slots:
                 return decode((await program.run()).output, NodeAnswer, "answer")

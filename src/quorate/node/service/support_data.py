@@ -106,7 +106,7 @@ class SupportData:
     def _facts(self) -> dict[str, str]:
         found = {name: _output(words) for name, words in PROGRAMS.items()}
         found |= {name: _content(Path(path)) for name, path in FILES.items()}
-        found["node.toml"] = _content(self._paths.settings)
+        found["node.toml"] = re.sub(r"://.*@", "://***@", _content(self._paths.settings))  # the password of a proxy
         hidden = self._secrets()
         return {name: without_secrets(text, hidden) for name, text in found.items() if text}
 

@@ -20,9 +20,9 @@ from quorate.model.problems import Refused
 from quorate.model.versions import Software
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.processor_priority import NICE
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
 
@@ -169,10 +169,9 @@ def _trial() -> tuple[str, str]:
 
 async def _run(python: str, limit_s: float, module: str, *arguments: str) -> bytes:
     """Run a module of another release, and return its output. Raises Refusal with the last line of its errors."""
-    # The service has priority over the programs of resources. A trial is not urgent, so it must not delay them.
-    command = ("nice", "-n", str(-NICE), python, *python_module(module, *arguments)[1:])
+    command = (python, *python_module(module, *arguments)[1:])
     try:
-        ended = await ChildProgram(command, limit_s=limit_s).run()
+        ended = await ChildProgram(command, limit_s=limit_s, environment=quorate_environment()).run()
     except OSError as problem:
         raise Refusal(f"the next release cannot be tried: {problem}") from problem
     if ended.status is None:

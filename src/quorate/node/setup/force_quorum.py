@@ -59,6 +59,8 @@ from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
 from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.process_setup import etcd_environment, use_for_object_stores
+from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
 
 RECORD_LIMIT_S: Final = 10.0
@@ -88,6 +90,7 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
     changes until the lost voters are removed, and each removal is final.
     """
     settings = load(file_paths.settings)
+    use_for_object_stores(Proxy(settings.proxy, settings.no_proxy))
     if problems := check_etcd_of_node(file_paths, settings, plan.own.name).problems:
         raise Refused(problems)
     folder = file_paths.run / "forcing"
@@ -184,7 +187,7 @@ class _Running(MutableState):
         version = await in_thread(version_of, binary)
         with await in_thread((folder / f"{settings.name}.log").open, "wb") as log:
             self.logs.append(Path(log.name))
-            self.processes.append(await start_owned(argv(settings, binary, version), output=log))
+            self.processes.append(await start_owned(argv(settings, binary, version), etcd_environment(), output=log))
 
     async def aclose(self) -> None:
         """Stop all members."""

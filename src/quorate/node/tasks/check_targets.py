@@ -17,11 +17,11 @@ from quorate.model.checks import CheckSpec, FreeCheck, LinkCheck, PingCheck, rea
 from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.service_checks import connect_to, failure_reason, request_from
 from quorate.runtime.tasks import start_task
 
 MOST_CHARACTERS: Final = 300
-PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 class CheckTargets:
@@ -106,9 +106,9 @@ def _command_problem(arguments: tuple[str, ...], user: str, limit_s: float) -> s
         most_bytes=MOST_CHARACTERS,
         keeps_end=True,
         errors="in output",
-        environment={"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": account.pw_dir, "USER": user},
+        environment=fixed_environment(account),
         folder="/",
-        user=(account.pw_uid, account.pw_gid) if os.geteuid() == 0 else None,
+        user=account,
         must_die=True,
     ).run_blocking()
     last = ended.output.decode(errors="replace").strip().rpartition("\n")[2]

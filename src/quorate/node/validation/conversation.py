@@ -10,6 +10,7 @@ from typing import Final, TypeVar
 from quorate.model.base import Damaged, Value, decode
 from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
 from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.process_setup import callers_environment
 
 V = TypeVar("V", bound=Value)
 ERROR_LENGTH: Final = 300
@@ -83,7 +84,7 @@ class Conversation:
 async def run_command(words: Sequence[str]) -> Conversation:
     """Start a command that runs `quorate validate --answer` on a machine. Raises Silent."""
     try:
-        process = await start_owned(words, line_bytes=LINE_LIMIT_BYTES)
+        process = await start_owned(words, callers_environment(), line_bytes=LINE_LIMIT_BYTES)
     except OSError as problem:
         raise Silent(str(problem)) from problem
     assert process.stdin is not None

@@ -64,12 +64,12 @@ from quorate.node.etcd.member import etcd_binary
 from quorate.node.etcd.release_check import check_etcd, version_of
 from quorate.node.hardening import lock_for_process, log
 from quorate.node.log_size import keep_logs_short
-from quorate.node.processor_priority import raise_priority
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessFolder, witness_folders, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.routes import WitnessRoutes
 from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.process_setup import etcd_environment, raise_priority
 from quorate.runtime.tasks import first_of, start_supervised, start_task
 from quorate.runtime.threads import in_thread
 
@@ -251,7 +251,7 @@ class WitnessedCluster:
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
         self._folder.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._folder.log.open("ab") as output:
-            process = await start_owned(command(settings, binary, version), output=output)
+            process = await start_owned(command(settings, binary, version), etcd_environment(), output=output)
         try:
             status = await process.wait()
         finally:

@@ -28,6 +28,7 @@ from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.sandbox_place import parent_of_sandboxes
 from quorate.runtime.overriding import override
+from quorate.runtime.process_setup import resource_environment
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import (
     CallEnd,
@@ -267,8 +268,7 @@ class HostedProcesses(Processes):
 
     def _launch(self, program: Program, groups: tuple[str, ...]) -> Launch:
         environment = {
-            "PATH": os.environ.get("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"),
-            "LANG": os.environ.get("LANG", "C.UTF-8"),
+            **resource_environment(),
             # Otherwise an init script would ask systemd to start the service, outside of the sandbox.
             "SYSTEMCTL_SKIP_REDIRECT": "1",
             **program.environment,

@@ -25,6 +25,7 @@ from quorate.resources.packages import install_step
 from quorate.resources.program_checks import check_program
 from quorate.resources.single_calls import call_alone
 from quorate.runtime.overriding import override
+from quorate.runtime.proxy import STANDARD_VARIABLES, Proxy
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
@@ -160,6 +161,8 @@ class CloudAddress(ResourceType):
             hidden, token = await self.context.secret("secret_environment"), await self.context.secret("token")
             entries = (*settings.environment, *map(str, hidden if isinstance(hidden, list) else ()))
             given = dict(entry.split("=", 1) for entry in entries) | ({"HCLOUD_TOKEN": str(token)} if token else {})
+            if given.keys().isdisjoint(STANDARD_VARIABLES):  # a proxy of the resource replaces that of the node
+                given |= Proxy.of_node().for_programs()
             program = Program(
                 arguments=tuple(words), environment={**environment, **given}, user=settings.user, uses_cluster=False
             )

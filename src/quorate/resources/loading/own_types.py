@@ -31,6 +31,7 @@ from quorate.model.resources.registered_type import TYPE_NAME, version_of
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
+from quorate.runtime.process_setup import quorate_environment
 from quorate.sdk.resource_type import ResourceType
 
 ENTRY_POINTS: Final = "quorate.types"
@@ -246,7 +247,11 @@ def _ask(name: str, version: str) -> ManifestAnswer:
 
 def _run_reader(*arguments: str, code: bytes = b"") -> ManifestAnswer:
     words = python_module("quorate.resources.loading.manifest_reader", *arguments)
-    text = ChildProgram(words, limit_s=ANSWER_LIMIT_S, input=code, errors="dropped").run_blocking().output
+    text = (
+        ChildProgram(words, limit_s=ANSWER_LIMIT_S, input=code, errors="dropped", environment=quorate_environment())
+        .run_blocking()
+        .output
+    )
     try:
         return msgspec.json.decode(text, type=prepared(ManifestAnswer))
     except msgspec.DecodeError:

@@ -1,0 +1,58 @@
+"""The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml (decision 0277).
+
+The sentinel passes both on in variables of our own, which no library reads by accident.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+from ipaddress import ip_address, ip_network
+from typing import Final
+from urllib.parse import urlsplit
+
+URL_VARIABLE: Final = "QUORATE_PROXY_URL"
+BYPASS_VARIABLE: Final = "QUORATE_PROXY_BYPASS"
+STANDARD_VARIABLES: Final = tuple(
+    case(f"{name}_proxy") for name in ("http", "https", "all", "no") for case in (str.lower, str.upper)
+)
+ALWAYS_DIRECT: Final = ("localhost", "127.0.0.1", "::1", "169.254.169.254", "fd00:ec2::254", "metadata.google.internal")
+"""This machine, and the metadata services of clouds. Through a proxy, they would describe the proxy's machine."""
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class Proxy:
+    """A proxy, whose URL can have a password. An empty URL means that all connections are direct."""
+
+    url: str = ""
+    bypass: str = ""
+    """Hosts, domains and subnets that are reached directly, separated by commas."""
+
+    @staticmethod
+    def of_node() -> Proxy:
+        """Return the proxy that the sentinel has given to this process."""
+        return Proxy(os.environ.get(URL_VARIABLE, ""), os.environ.get(BYPASS_VARIABLE, ""))
+
+    def for_quorate(self) -> dict[str, str]:
+        """Return the variables that `of_node` reads."""
+        return {URL_VARIABLE: self.url, BYPASS_VARIABLE: self.bypass} if self.url else {}
+
+    def for_programs(self) -> dict[str, str]:
+        """Return the standard variables in both cases, because programs differ in which they read."""
+        lower = {"http_proxy": self.url, "https_proxy": self.url, "no_proxy": ",".join(self._direct())}
+        return lower | {name.upper(): value for name, value in lower.items()} if self.url else {}
+
+    def url_for(self, target: str) -> str | None:
+        """Return the proxy for a request to this URL, or None for a direct connection."""
+        host = urlsplit(target).hostname or ""
+        return self.url if self.url and not any(_covers(entry, host) for entry in self._direct()) else None
+
+    def _direct(self) -> tuple[str, ...]:
+        return (*ALWAYS_DIRECT, *self.bypass.lower().replace(",", " ").split())
+
+
+def _covers(entry: str, host: str) -> bool:
+    try:
+        return ip_address(host) in ip_network(entry, strict=False)
+    except ValueError:
+        return entry == "*" or f".{host}".endswith(f".{entry.lstrip('.')}")

@@ -1,0 +1,95 @@
+"""Child processes get what was chosen for them, and only requests to the outside use the proxy."""
+
+from __future__ import annotations
+
+import os
+import pwd
+from pathlib import Path
+
+import pytest
+from in_memory.node_in_memory import faces_world
+
+from quorate.adapters.fencing import InstalledAgents
+from quorate.model.problems import Refused
+from quorate.node.config import settings
+from quorate.node.config.paths import FilePaths
+from quorate.runtime import process_setup
+from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.proxy import URL_VARIABLE, Proxy
+from quorate.runtime.threads import in_thread
+
+PROXY = Proxy("http://proxy.invalid:3128", "Example.org, 10.0.0.0/8")
+
+
+def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("https_proxy", "AWS_ACCESS_KEY_ID", "ETCD_UNSAFE_NO_FSYNC", "GOGC", *PROXY.for_quorate()):
+        monkeypatch.setenv(name, "unchosen")
+    assert b"unchosen" not in ChildProgram(("env",), limit_s=60).run_blocking().output
+    for made in (process_setup.etcd_environment, process_setup.quorate_environment, process_setup.resource_environment):
+        assert "unchosen" not in made().values()
+    for proxy, passed in ((Proxy(), {"AWS_ACCESS_KEY_ID", "https_proxy"}), (PROXY, {"AWS_ACCESS_KEY_ID"})):
+        assert {
+            name for name, value in process_setup.service_environment(proxy).items() if value == "unchosen"
+        } == passed
+
+
+def test_program_leaves_the_cgroup_of_the_service_unless_it_is_urgent(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(process_setup.TOOLS_CGROUP, str(tmp_path))
+    (procs := tmp_path / "cgroup.procs").touch()
+    for is_urgent, written in ((True, b""), (False, b"0\n")):
+        assert ChildProgram(("cat", str(procs)), limit_s=60, is_urgent=is_urgent).run_blocking().output == written
+    for name, problem in (("no-such-program", FileNotFoundError), (str(procs), PermissionError)):
+        with pytest.raises(problem):
+            ChildProgram((name,), limit_s=60).run_blocking()
+    monkeypatch.setenv(process_setup.TOOLS_CGROUP, str(tmp_path / "gone"))
+    assert ChildProgram(("echo", "a  $b"), limit_s=60, errors="in output").run_blocking().output == b"a  $b\n"
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("is_urgent", [True, False])
+async def test_program_has_its_user_and_only_an_urgent_one_has_priority(*, is_urgent: bool) -> None:
+    nobody = pwd.getpwnam("nobody")
+
+    def run() -> bytes:
+        os.setpriority(os.PRIO_PROCESS, 0, process_setup.NICE)  # only for this thread
+        return (
+            ChildProgram(("sh", "-c", "id -u; id -G; nice"), limit_s=60, user=nobody, is_urgent=is_urgent)
+            .run_blocking()
+            .output
+        )
+
+    assert [*map(int, (await in_thread(run)).split())] == [nobody.pw_uid, nobody.pw_gid, process_setup.NICE * is_urgent]
+
+
+def test_listed_hosts_and_metadata_services_are_reached_directly() -> None:
+    for host in ("example.org", "a.EXAMPLE.org:8443", "10.1.2.3", "[::1]", "169.254.169.254"):
+        assert PROXY.url_for(f"https://{host}/7") is None
+    for host in ("badexample.org", "example.org.invalid", "192.0.2.1", "[2001:db8::1]"):
+        assert PROXY.url_for(f"https://{host}/7") == PROXY.url
+
+
+@pytest.mark.parametrize("url", ["me:hidden@proxy:3128", "http://me:hidden@proxy", "http://me:hidden@proxy:99999"])
+def test_wrong_proxy_settings_are_refused_without_showing_the_password(url: str) -> None:
+    assert settings.check({"proxy": PROXY.url, "no_proxy": PROXY.bypass}, "node.toml").proxy == PROXY.url
+    with pytest.raises(Refused) as caught:
+        settings.check({"proxy": url, "no_proxy": "*.example.org"}, "node.toml")
+    assert [one.code for one in caught.value.problems] == ["proxy_form", "proxy_bypass_form"]
+    assert "hidden" not in str(caught.value.problems)
+
+
+async def test_only_the_fence_agents_of_clouds_get_the_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(URL_VARIABLE, PROXY.url)
+    for agent in ("fence_aws", "fence_redfish"):
+        (tmp_path / agent).write_text("#!/bin/sh\nenv\n")
+        (tmp_path / agent).chmod(0o755)
+        answer = await InstalledAgents(str(tmp_path)).call(agent, {}, limit_s=60)
+        assert (PROXY.url in str(answer)) == (agent == "fence_aws")
+
+
+async def test_support_data_lack_the_password_of_the_proxy(tmp_path: Path) -> None:
+    (file := FilePaths(tmp_path).settings).parent.mkdir(parents=True)
+    file.write_text('proxy = "http://me:hidden@proxy:3128"')
+    async with faces_world(tmp_path) as world:
+        assert 'proxy = "http://***@proxy:3128"' in str(await world.describe_machine())

@@ -1,0 +1,50 @@
+"""No process of a node passes its whole environment on (decision 0277). Lint limits who may start a process at all."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+SOURCE = Path(__file__).parents[2] / "src/quorate"
+ALLOWED = {
+    "runtime/process_setup.py": "it chooses the environments",
+    "node/sentinel/next_program.py": "the sentinel replaces its own program",
+    "node/validation/conversation.py": "it runs ssh for a person",
+    **dict.fromkeys(("cli/", "start.py", "lab/", "demo/"), "a person runs it"),
+}
+STARTS = re.compile(r"subprocess\.(run|call|check_\w+|Popen)|asyncio\.create_subprocess_\w+|os\.(exec|spawn)[lv]p?")
+
+
+def inheriting(source: str) -> Iterator[int]:
+    """Yield the lines that use the environment as a whole, or that start a program without choosing one."""
+    for node in ast.walk(ast.parse(source)):
+        called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
+        if isinstance(node, ast.Call) and (
+            called == "callers_environment"
+            or (STARTS.fullmatch(called) and all(one.arg != "env" for one in node.keywords))
+        ):
+            yield node.lineno
+        reads_one = isinstance(node, ast.Subscript | ast.Compare) or getattr(node, "attr", "") == "get"
+        if not reads_one and called != "find_binary":
+            parts = ast.iter_child_nodes(node)
+            yield from (one.lineno for one in parts if isinstance(one, ast.Attribute) and one.attr == "environ")
+
+
+def test_every_child_process_gets_a_chosen_environment() -> None:
+    texts = {str(path.relative_to(SOURCE)): path.read_text() for path in SOURCE.rglob("*.py")}
+    found = [
+        f"{name}:{line}"
+        for name, text in texts.items()
+        if not name.startswith(tuple(ALLOWED)) and ("environ" in text or STARTS.search(text))
+        for line in inheriting(text)
+    ]
+    assert not found, "take an environment from quorate.runtime.process_setup"
+
+
+@pytest.mark.parametrize("code", ["f({**os.environ})", "os.environ.copy()", "subprocess.run(a)", "os.execv(a, b)"])
+def test_inherited_environment_is_found(code: str) -> None:
+    assert list(inheriting(code)) == [1]
