@@ -60,27 +60,13 @@ def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(mo
         backends.run(
             lab.backend, lab.machine(1), ("sh", "-c", f"umask 077; {keys} >/etc/quorate/light-witness.toml")
         ).check_returncode()
-        print(quorate(lab, 1, "quorum", "set", "light_witness", "--s3", "s3://bucket?endpoint=https://store.invalid"))
-        print(quorate(lab, 1, "add", "box", "--container", "images.invalid/box:1"))
-        cloud = "/usr/bin/curl https://cloud.invalid/ --user-agent"  # its last argument is the verb
-        print(
-            quorate(
-                lab,
-                1,
-                "add",
-                "web",
-                "--program",
-                "/bin/sleep 86400",
-                "user=root",
-                "--address",
-                "192.0.2.9",
-                "--cloud",
-                "command",
-                "--cloud-command",
-                cloud,
-                "--no-start",
-            )
-        )
+        quorate(lab, 1, "quorum", "set", "light_witness", "--s3", "s3://bucket?endpoint=https://store.invalid")
+        storage = ("mount", "--mkdir", "-t", "tmpfs", "none", "/var/lib/containers")  # Podman cannot use an overlay
+        backends.run(lab.backend, lab.machine(1), storage).check_returncode()
+        quorate(lab, 1, "add", "box", "--container", "images.invalid/box:1", "--preferred", "node1")
+        curl = "/usr/bin/curl https://cloud.invalid/ --user-agent"  # its last argument is the verb
+        cloud = ("--address", "192.0.2.9", "--cloud", "command", "--cloud-command", curl)
+        quorate_output(lab, 1, "add", "web", "--program", "/bin/sleep 86400", "user=root", *cloud, "--no-start")
         quorate_output(lab, 1, "group", "start", "web")
         until("the cloud is asked", lambda: "cloud.invalid" in requests.read_text())
         asked = {line.split()[1] for line in requests.read_text().splitlines() if line.startswith("CONNECT")}

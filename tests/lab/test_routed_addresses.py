@@ -245,11 +245,6 @@ def test_router_sends_nothing_to_a_copy_that_fails_its_health_check_or_a_check_o
     cluster.execute("node2", "rm", "/run/uplink")
     cluster.until_routed_to(address, "node1")
     until("the check is named", lambda: "not pass check uplink" in cluster.quorate("explain group web@node2"))
-    print(
-        cluster.quorate("explain group web@node2"),
-        cluster.quorate("explain group web@node3"),
-        shown(cluster.lab, "status")["problems"],
-    )  # TEMP
 
     cluster.execute("node1", "rm", "/run/web/health")
     cluster.until_routed_to(address, "node2")  # its server is the last one that works

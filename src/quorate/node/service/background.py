@@ -102,7 +102,7 @@ class BackgroundTasks:
             context,
             api.alert_sender,
             api.entropy,
-            causes=lambda: (*api.store_problems(), *expulsion_limit_problems(api)),
+            causes=lambda: (*self.compaction.problems, *expulsion_limit_problems(api), *api.store_problems()),
             cannot_record=lambda: self.alerts.cannot_record or bool(self.compaction.problems),
             is_stopping=is_stopping,
             started_s=start_time_ticks(os.getppid()) / os.sysconf("SC_CLK_TCK"),

@@ -32,14 +32,14 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 DISK_TIMEOUT_S: Final = 2.0
-MAX_CAUSES: Final = 3
 _FILE_ERRORS: Final = (OSError, DiskNotResponding, Damaged)
 
 
 class LocalAlertTask:
     """Sends the alert `node_cannot_report`.
 
-    `causes` returns the problems that can explain it. `started_s` is the start of the sentinel, in seconds since boot.
+    `causes` returns the problems that can explain it, the likeliest first.
+    `started_s` is the start of the sentinel, in seconds since boot.
     """
 
     def __init__(
@@ -104,19 +104,21 @@ class LocalAlertTask:
 
     def _alert(self, trouble: str, now_s: float, age_s: float) -> Alert:
         context, wall_s, name = self._context, self._context.wall_time_s(), self._context.own_spec().name
-        causes = list[Problem]()
+        cause = None
         with context.supervisor.contained("causes of an alert"):  # the same error can have stopped the ordinary alerts
-            causes = [one for one in self._causes() if one.severity is Severity.ERROR][:MAX_CAUSES]
+            errors = (one for one in self._causes() if one.severity is Severity.ERROR)
+            cause = min(errors, key=lambda one: one.code not in SILENT_CODES, default=None)
         others = [spec for spec in context.nodes() if spec.node != context.node]
         details = own_side(context.view, others, context.report, now_s) if context.report is not None else []
-        details += [f"its status says: {one.what}" for one in causes if one.code not in SILENT_CODES]
+        if cause is not None and cause.code not in SILENT_CODES:
+            details.append(cause.what)
         problem = error(
             "node_cannot_report",
             where=f"node.{name}",
             node=name,
             trouble=trouble,
             since=moment_words(context.view, wall_s, wall_s - age_s),
-            steps="; ".join(dict.fromkeys(one.remedy for one in causes)) or f"see the cause on {name}: quorate status",
+            steps=cause.remedy if cause is not None else f"see the cause on {name}: quorate status",
         )
         made = alert_of(problem, make_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
         return replace(made, consequences=tuple(details))
