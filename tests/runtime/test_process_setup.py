@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import shutil
 from pathlib import Path
 
 import pytest
@@ -93,3 +94,9 @@ async def test_support_data_lack_the_password_of_the_proxy(tmp_path: Path) -> No
     file.write_text('proxy = "http://me:hidden@proxy:3128"')
     async with faces_world(tmp_path) as world:
         assert 'proxy = "http://***@proxy:3128"' in str(await world.describe_machine())
+
+
+@pytest.mark.root
+def test_user_cannot_run_a_file_that_only_root_may_run(tmp_path: Path) -> None:
+    (program := Path(shutil.copy("/bin/true", tmp_path))).chmod(0o700)
+    assert ChildProgram((str(program),), limit_s=60, user=pwd.getpwnam("nobody")).run_blocking().status == 126

@@ -95,12 +95,14 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
     the program's first children.
     """
     words: tuple[str, ...] = ()
-    nice, cgroup = os.getpriority(os.PRIO_PROCESS, 0), os.environ.get(TOOLS_CGROUP, "")
-    if not is_urgent and (nice < 0 or cgroup):
-        words += ("/bin/sh", "-c", _LEAVE_NODE, cgroup, "nice", "-n", str(max(0, -nice)), "--")
+    nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
+    cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP, "")
+    if nice or cgroup:
+        words += ("/bin/sh", "-c", _LEAVE_NODE, cgroup)
     if account is not None and os.geteuid() == 0:
         words += ("setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--clear-groups", "--")
-    return words
+    # nice comes last: setpriv has root's capabilities until its exec, so it could run a file that the user may not.
+    return (*words, "nice", "-n", str(nice), "--") if words else ()
 
 
 def raise_priority(process: int | None = None) -> None:

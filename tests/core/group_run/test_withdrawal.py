@@ -90,3 +90,9 @@ def test_node_with_a_failed_check_withdraws_while_a_better_copy_works() -> None:
     assert dns.gateway(1, "passed") == [1]
     dns.cluster.down(1)
     assert dns.announcing() == [2, 3]
+
+
+def test_remedy_for_the_health_check_of_a_copy_names_the_stored_resource() -> None:
+    dns = Anycast()
+    dns.server(3, passes=False)
+    assert "resource set dns/server " in explain_group(dns.view, "dns@3", DecisionTime(0.0)).what_would_help[0]

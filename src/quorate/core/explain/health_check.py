@@ -7,6 +7,7 @@ import shlex
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Problem, warning
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import ResourceFact, ResourceSpec
@@ -34,7 +35,8 @@ def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
 
 def step_to_correct_check(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> str:
     """Return what to do about a health check that has never passed."""
-    command, result = f"quorate resource set {shlex.quote(view.resource_name(spec))}", check_result(spec, fact)
+    name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all copies have the same settings
+    command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, fact)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
         return f"create the user on every node, or choose another one: {command} --health-check-user USER"
     return f"if the resource works, correct the check: {command} --health-check CHECK"
