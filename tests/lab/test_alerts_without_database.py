@@ -156,7 +156,9 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         lab.power_off(other)
         site.until_state(other, "down", coordinator)
         lab.power_on(other, PROGRAM)
-        site.until_complete()
+        site.until_state(other, "up", other)  # `until_complete` would resume failover
+        until("all vote", lambda: site.scenario.all_vote(3), LIMIT_S)
+        assert "failover_suspended" in str(shown(lab, "status")["problems"])
         lab.power_off(coordinator)
         with site.reported("has had no coordinator", "quorate cluster resume-failover"):
             site.scenario.cli(other, "cluster", "resume-failover")

@@ -95,4 +95,4 @@ def test_node_with_a_failed_check_withdraws_while_a_better_copy_works() -> None:
 def test_remedy_for_the_health_check_of_a_copy_names_the_stored_resource() -> None:
     dns = Anycast()
     dns.server(3, passes=False)
-    assert "resource set dns/server " in explain_group(dns.view, "dns@3", DecisionTime(0.0)).what_would_help[0]
+    assert "resource set server " in explain_group(dns.view, "dns@3", DecisionTime(0.0)).what_would_help[0]
