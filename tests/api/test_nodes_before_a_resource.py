@@ -239,7 +239,7 @@ def test_properties_that_one_node_cannot_use_are_not_stored_in_any_way(nodes: Tw
 
 
 def test_replicated_disk_is_refused_if_a_disk_has_data_or_another_size(nodes: TwoNodes) -> None:
-    settings = Settings("/dev/a", 0, 0, "none", None, 100)
+    settings = Settings("/dev/a", 0, 0, "none", None, 100, 0)
     for world, signatures in zip(nodes.worlds, ((), ("ext4",)), strict=True):
         found = Content(size_bytes=world.node << 30, signatures=signatures)
         world.checks["replicated_disk"] = content_checks(found, settings, f"node{world.node}")

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
+import pty
 import shlex
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -272,3 +276,35 @@ def test_change_warns_only_if_it_gives_up_a_disk_that_has_the_data(line: Command
     line.run("resource", "set", "a/replicated-disk", *change.split(), "--preview")
 
     assert ("/dev/vg0/a on node2 has the data" in line.printed[-1]) == warns
+
+
+def add_disk(name: str) -> tuple[str, ...]:
+    return "add", name, "--disk", f"/dev/{name}", "--mount-point", f"/srv/{name}", "--no-start"
+
+
+@pytest.mark.parametrize("answer", ["lease_ms=12000", "lease_ms=1400", "profile=fast"])
+def test_status_warns_from_the_first_disk_until_somebody_chooses_the_lease(line: CommandLine, answer: str) -> None:
+    line.run("cluster", "set", "profile=default")
+    assert "lease_not_chosen" not in line.run("status", "--json")
+    line.run(*add_disk("one"))
+    assert "lease_ms=12000 (recommended: survives outages of 10 s; takeover within 14.8 s)" in line.printed[-1]
+    assert "lease_ms=1400 (as now: killed after 1.4 s; takeover within 2.2 s)" in line.printed[-1]
+    assert "lease_not_chosen" not in line.run(*add_disk("two"), "--json")
+    assert "lease_not_chosen" in line.run("status", "--json")
+    line.run("cluster", "set", answer)
+    assert "lease_not_chosen" not in line.run("status", "--json")
+
+
+@pytest.mark.parametrize(("typed", "lease_ms"), [("1", 12_000), ("later", 0)])
+def test_person_at_a_terminal_is_asked_for_the_lease(line: CommandLine, typed: str, lease_ms: int) -> None:
+    line.run("cluster", "set", "profile=default")
+    ours, theirs = pty.openpty()
+    os.write(ours, f"{typed}\n".encode())
+    words, environment = (sys.executable, "-m", "quorate", *add_disk("one")), {"QUORATE_ROOT": str(line.root)}
+    subprocess.run(words, stdin=theirs, stderr=theirs, env=os.environ | environment, check=True, timeout=240)
+    os.close(theirs)
+    shown = os.read(ours, 1 << 16).decode()
+    os.close(ours)
+    assert "1) lease_ms=12000 (recommended" in shown
+    assert ("lease_not_chosen" in shown) == (not lease_ms)
+    assert line.world.view.cluster_spec.lease_ms == lease_ms

@@ -475,3 +475,29 @@ def test_process_that_hides_a_file_in_a_socket_is_named_and_the_disk_stays(
     service.send(Offline("r", 1))
     service.state(ReportedState.OFFLINE)
     assert file_systems.is_released(disk[0])
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_file_system_fails_if_its_writes_hang_and_stops_only_when_they_have_ended(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    """The disk is a file in another file system, which the test freezes."""
+    outer, point = tmp_path / "outer", tmp_path / "data"
+    mount("--mkdir", disk[0], outer)
+    subprocess.run(("mkfs.ext4", "-q", outer / "image", "32M"), check=True)
+    device = subprocess.check_output(("losetup", "--find", "--show", outer / "image"), text=True).strip()
+    with contextlib.ExitStack() as stack:
+        stack.callback(subprocess.run, ("losetup", "--detach", device), check=True)
+        stack.callback(file_systems.forget_end, file_systems.device_number(device))
+        stack.callback(subprocess.run, ("umount", "--quiet", device), check=False)
+        bring_online(service, opened((device, "ext4"), point, disk_timeout_ms=2000))
+        stack.enter_context(writer(point))
+        subprocess.run(("fsfreeze", "--freeze", outer), check=True)
+        try:
+            stuck = service.state(ReportedState.UNABLE_TO_STOP)
+        finally:
+            subprocess.run(("fsfreeze", "--unfreeze", outer), check=True)
+        assert stuck.disk_hangs
+        assert stuck.detail.endswith(f"the disk {device} hangs: it has not answered for 2 s")
+        assert not service.state(ReportedState.FAILED).disk_hangs
+        assert file_systems.is_released(device)

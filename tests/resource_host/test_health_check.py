@@ -12,6 +12,7 @@ from loop_clock import leap, pass_time
 from quorate.model.base import replace
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
 from quorate.resource_host.lifecycle.health_check import RepeatedCheck, try_health_check
+from quorate.resource_host.outages import Outages
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.memory import MemoryProcesses, World
 from quorate.wire.host_channel import Open
@@ -55,7 +56,7 @@ def with_check(check: str, *, start_ms: int = 0, interval_ms: int = 1) -> Open:
 async def repeating(spec: Open) -> AsyncIterator[tuple[RepeatedCheck, asyncio.Queue[CheckResult | None]]]:
     """Repeat the check of a resource that has just come online. Yield the check and what it reports."""
     results = asyncio.Queue[CheckResult | None]()
-    check: RepeatedCheck = RepeatedCheck(lambda: results.put_nowait(check.result))
+    check: RepeatedCheck = RepeatedCheck(lambda: results.put_nowait(check.result), Outages())
     check.run(spec, MemoryProcesses(World()), boot_time_s())
     try:
         async with asyncio.timeout(LIMIT_S):

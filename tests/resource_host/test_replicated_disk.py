@@ -133,7 +133,7 @@ def test_disk_with_other_data_or_too_little_room_gets_no_copy(content: Content, 
     ],
 )
 def test_node_checks_its_disk(content: Content, source: str | None, reasons: list[str]) -> None:
-    checks = content_checks(content, Settings("/dev/a", 0, 0, "none", source, 100), "node1")
+    checks = content_checks(content, Settings("/dev/a", 0, 0, "none", source, 100, 0), "node1")
     assert [check.reason[: len(reason) or None] for check, reason in zip(checks, reasons, strict=True)] == reasons
 
 
@@ -231,3 +231,26 @@ def test_handler_lets_a_primary_go_on_only_with_the_mark_and_notes_a_failed_disk
     (marks / drbd.ALONE).unlink()
     handle("local-io-error", marks.name)
     assert ((marks / kernel_device.NOTE).read_text(), (marks / kernel_device.FAILED).exists()) == ("", True)
+
+
+async def test_primary_gives_up_a_disk_that_hangs_only_if_the_standby_has_every_write() -> None:
+    disk = Disk()
+    first, second = pair(disk, Disk())
+    await start_alone(first)
+    disk.hangs = True
+    assert await first.is_alive()
+    assert first.problem() == "the disk hangs"
+    copying, kernel = asyncio.create_task(second.rebuild(REPLICAS[1])), cast("TwinDevice", first.device)
+    while not copying.done():
+        kernel.meet()
+        kernel.copy()
+        await asyncio.sleep(0)
+    assert await first.followers()
+    await first.acknowledge_by(("node2",), 1)
+
+    with pytest.raises(ResourceFailed, match="the disk hangs"):
+        await first.is_alive()
+
+    await first.terminate()
+    assert await first.position() is None
+    assert await second.position() is not None

@@ -19,6 +19,7 @@ NOTES = {
     "main.py:main": "the help text of a command without arguments",
     "session.py:print_problem": "the problems of the catalogue",
     "questions.py:ask": "the end of the line with a question that got no answer",
+    "lease_question.py:with_chosen_lease": "the choices of the question after it",
     "terminal.py:say_progress": "how far a long command is",
     "commands/create_cluster.py:report": "how far the creation of a cluster is",
     "commands/cluster.py:upgrade": "which step of the upgrade begins",

@@ -591,10 +591,15 @@ async def test_assistant_makes_a_service_on_a_replicated_disk_of_two_nodes(brows
     assert "needs exactly two possible owners" in asked.text
     assert "starts sixth" in asked.text
     answers |= {"node:node1": "", "node:node2": "", "node:node3": "never", "step": "4"}
-    last = await browser.http.post("/make/service", data=answers, headers=OWN)
+    await browser.world.put((keys.SPEC_CLUSTER, replace(browser.world.view.cluster_spec, profile="default")))
+    assert 'value="12000"' in (await browser.http.post("/make/service", data=answers, headers=OWN)).text
+    last = await browser.http.post("/make/service", data={**answers, "lease_ms": "12000"}, headers=OWN)
+    assert "quorate cluster set lease_ms=12000" in last.text
     hidden = dict(re.findall(r'type="hidden" name="([^"]+)" value="([^"]*)"', last.text.partition("<dialog")[2]))
+    hidden["lease_ms"] = "12000"
     done = await browser.http.post("/make/service", data={**hidden, "do": "it", "start": "yes"}, headers=OWN)
     assert done.status_code == 303, done.text.partition("<dialog")[2]
 
     made = {one.record.name: one.record for one in browser.world.view.resources.values()}
     assert (made["replicated-disk"].possible_owners, made["disk"].properties["device"]) == ((1, 2), "/dev/drbd0")
+    assert browser.world.view.cluster_spec.lease_ms == 12_000

@@ -12,15 +12,21 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import locations_of, networks_without_heartbeats, settings_of
 from quorate.core.quorum.votes import has_majority
 from quorate.core.reasons import node_name
+from quorate.model.base import replace
 from quorate.model.lapses import PAUSES_KEPT_S
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.resources.workload import ResourceSpec
+from quorate.schema.objects import LeaseChoice
 
 MEMBER_START_S: Final = 1.5
 """The time that a takeover allows for the start of another member of the database, in seconds."""
 RESERVE: Final = 1.5
 """A recommended lease is so many times as long as the longest pause."""
+DISK_LEASE_MS: Final = 12_000
+"""With this lease, a group that cannot be suspended survives a network outage of 10 s."""
+DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})
 
 
 def pairs_by_distance(view: ClusterView) -> dict[Reach, tuple[tuple[int, int], ...]]:
@@ -90,3 +96,29 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
         )
         for (node, kind), lengths_s in too_long.items()
     ]
+
+
+def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
+    """Return the long lease and that of the profile. Return nothing if somebody has chosen a lease, or speed."""
+    if view.cluster is None or view.cluster.record.lease_ms or view.cluster.record.profile == "fast":
+        return ()
+    cluster = replace(view.cluster.record, settled_profile="")
+
+    def choice(lease_ms: int, effect: str) -> LeaseChoice:
+        bound_s = takeover_bound_s(view, slowest_timings(view, replace(cluster, lease_ms=lease_ms)))
+        return LeaseChoice(lease_ms=lease_ms, words=f"lease_ms={lease_ms} ({effect}; takeover within {bound_s:.1f} s)")
+
+    usual_s = PROFILES[cluster.profile].lease_s
+    return (
+        choice(DISK_LEASE_MS, "recommended: survives outages of 10 s"),
+        choice(round(1000 * usual_s), f"as now: killed after {usual_s:g} s"),
+    )
+
+
+def open_lease_question(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
+    """Return a warning if the cluster has a disk, and nobody has chosen the lease. With `new`: if that is the first."""
+    has_disk = any(known.record.type in DISK_TYPES for known in view.resources.values())
+    is_due = has_disk if new is None else new.type in DISK_TYPES and not has_disk
+    if not is_due or not (choices := lease_choices(view)):
+        return []
+    return [warning("lease_not_chosen", where="cluster", long=choices[0].words, short=choices[1].words)]

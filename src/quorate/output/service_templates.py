@@ -468,6 +468,8 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
         for name, settings in group_settings(answers, resources).items()
     ]
     changes = [ChangeRequest(path="/v1/groups", body=with_all_fields(group)) for group in groups]
+    if lease_ms := answers.get("lease_ms"):
+        changes.append(ChangeRequest(method="PATCH", path="/v1/cluster", body={"properties": {"lease_ms": lease_ms}}))
     changes += [ChangeRequest(path="/v1/resources", body=with_all_fields(one)) for one in resources]
     if resources and answers.get("start", "yes") == "yes":
         changes += [ChangeRequest(path=f"/v1/groups/{quote(group.name, safe='')}/start") for group in groups]
@@ -493,7 +495,8 @@ def command_of(answers: Answers) -> str:
     if words[1] == "add":
         words += ["--possible-owner", ",".join(_possible_owners(answers))] if _possible_owners(answers) else []
         words += ["--no-start"] if answers.get("start", "yes") != "yes" else []
-    return shlex.join(words)
+    lease = ["quorate", "cluster", "set", f"lease_ms={answers['lease_ms']}"] if answers.get("lease_ms") else []
+    return " && ".join(shlex.join(command) for command in (lease, words) if command)
 
 
 def file_of(answers: Answers) -> str:

@@ -48,6 +48,7 @@ from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
 from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
+from quorate.resource_host.outages import Outages
 from quorate.resource_host.own_code import OwnCode
 from quorate.resource_host.program_answers import ProgramAnswers
 from quorate.resource_host.server import Connection, Server
@@ -114,7 +115,8 @@ class Runner:
             self.catch_up,
         )
         self._addresses = AddressTable(settings.guard)
-        self._watchdog_thread.periodic_calls.append(self._addresses.refresh)
+        self.outages = Outages()
+        self._watchdog_thread.periodic_calls += [self.outages.note_lease, self._addresses.refresh]
         self._requests = ServiceRequests(
             lambda request: self._server.send_to_newest(request)  # noqa: PLW0108 - created below
         )
@@ -247,10 +249,14 @@ class Runner:
             lambda: self.known_secrets.mask_of(instance.spec.resource_id).parts,
         )
         on_wait = instance.note_network_wait
-        addresses = HostedAddresses(resource_id, self._addresses, self._holdings, lease_is_valid, log_output, on_wait)
+        addresses = HostedAddresses(
+            resource_id, self._addresses, self._holdings, lease_is_valid, log_output, on_wait, self.outages
+        )
         units = HostedUnits(resource_id, self._holdings, lease_is_valid)
         ask = functools.partial(self._requests.ask, instance)
-        mounts = HostedMounts(resource_id, self._holdings, lease_is_valid, log_output, ask)
+        mounts = HostedMounts(
+            resource_id, self._holdings, lease_is_valid, log_output, ask, instance.note_disk_hang, self.outages
+        )
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
         authority = DerivedAuthority(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)

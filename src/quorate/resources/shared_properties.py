@@ -44,6 +44,12 @@ def ms_property(name: str, words: str, *, default: int, minimum: int = 0, maximu
     return number_property(name, words, unit="ms", default=default, minimum=minimum, maximum=maximum)
 
 
+DISK_TIMEOUT: Final = ms_property(
+    "disk_timeout_ms", "time without an answer after which the disk counts as hanging; 0: never", default=180_000
+)
+"""iSCSI reports errors after 120 s, and they end a group more gently. So the default is longer."""
+
+
 def port_property(default: int, words: str = "TCP port of the server") -> PropertyDefinition:
     """Return the definition of the property `port`."""
     return number_property("port", words, default=default, minimum=1, maximum=65_535)

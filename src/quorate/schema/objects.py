@@ -364,6 +364,13 @@ class HeartbeatIntervalsView(Value, frozen=True, kw_only=True):
     """The pairs of nodes with this distance, as `one - other`."""
 
 
+class LeaseChoice(Value, frozen=True, kw_only=True):
+    """One value for `lease_ms`, with what it costs and what it gains."""
+
+    lease_ms: int
+    words: str
+
+
 class ClusterStatus(Value, frozen=True, kw_only=True):
     """Shows the state of the whole cluster."""
 
@@ -402,6 +409,8 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     """How long a node may run resources without news from the others."""
     cannot_suspend: dict[str, str] = {}
     """The nodes that end all their groups when their lease expires, each with the reason."""
+    lease_choices: tuple[LeaseChoice, ...] = ()
+    """The leases for a cluster with disks, the recommended one first. Empty if somebody has chosen."""
     advice: tuple[Problem, ...] = ()
     """Settings that do not suit what the nodes have measured. Unlike problems, they cause no alert."""
 

@@ -313,6 +313,14 @@ class MemoryMounts(Mounts):
         """Return at once, because no other resource exists in memory."""
 
     @override
+    async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
+        """Return at once, because no disk hangs in memory."""
+
+    @override
+    def disk_hang(self) -> str:
+        return ""
+
+    @override
     def fault(self, device: str, point: str) -> str:
         return "" if self.mounted.get(device) == point else f"{device} is not mounted on {point}"
 

@@ -9,7 +9,7 @@ resource host, when the lease of the node ends.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from quorate.sdk.facilities import FacilityError
@@ -48,6 +48,18 @@ class Mounts(Protocol):
         A disk is known by its UUID. The claim lasts until the next call, or until the resource is deleted. Mounts
         that the end of a lease has left are removed. Raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
         """
+        ...
+
+    async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
+        """Call `on_hang` with the reason if a block device does not answer for `timeout_ms`. With 0, watch nothing.
+
+        A resource has one watch. It ends when a file system is released, or a replicated disk has ended. While the
+        device hangs, `cut` fails, and the cluster resets the node if it can.
+        """
+        ...
+
+    def disk_hang(self) -> str:
+        """Return that the watched device hangs, or an empty text."""
         ...
 
     def fault(self, device: str, point: str) -> str:

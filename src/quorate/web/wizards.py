@@ -26,6 +26,7 @@ from quorate.output.service_templates import (
 )
 from quorate.schema.can_run import CanRunAnswer
 from quorate.schema.changes import SeveralChanges
+from quorate.schema.objects import LeaseChoice
 from quorate.schema.previews import Preview
 from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
@@ -62,7 +63,10 @@ class Wizards:
             asked = () if answers.get("do") == "it" else resources_of(answers)
             chosen = [node for node in nodes if answers.get(NODE + node) != "never"]
             note = (await self._ask_nodes(session, asked)).still_open(chosen)
-            return await self._dialogs.answer(session, summary, _last_step(answers, note), answers)
+            warnings, _ = await self._check(session, {**answers, "lease_ms": ""})
+            leases = summary.status.lease_choices if any(one.code == "lease_not_chosen" for one in warnings) else ()
+            answers = answers if leases else {name: value for name, value in answers.items() if name != "lease_ms"}
+            return await self._dialogs.answer(session, summary, _last_step(answers, note, leases), answers)
         problems, preview, findings = tuple[Problem, ...](), None, Findings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
@@ -189,8 +193,10 @@ def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mappin
     return {**answers, **chosen, **{f"{NODE}{node}": "never" for node in excluded}}
 
 
-def _last_step(answers: Mapping[str, str], note: str) -> Dialog:
+def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice, ...]) -> Dialog:
     name = answers.get("name", "")
+    choices = (("", "decide later"), *((str(one.lease_ms), one.words) for one in leases))
+    lease = Field("lease_ms", "Lease of the whole cluster", answers.get("lease_ms", ""), choices)
     return Dialog(
         title="Create {}",
         name=name,
@@ -201,7 +207,7 @@ def _last_step(answers: Mapping[str, str], note: str) -> Dialog:
         command=command_of(answers),
         section="groups",
         body=SeveralChanges(changes=changes_of(answers, resources_of(answers)), title=f"Create {name}"),
-        kept={**_kept(answers, {"start"}), "step": str(len(STEPS))},
+        kept={**_kept(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},
         note=note,
         former_step=len(STEPS) - 1,
         fields=(
@@ -211,6 +217,7 @@ def _last_step(answers: Mapping[str, str], note: str) -> Dialog:
                 answers.get("start", "yes"),
                 (("yes", "start the service"), ("no", "leave it offline")),
             ),
+            *((lease,) if leases else ()),
         )
         if resources_of(answers)
         else (),

@@ -311,6 +311,8 @@ class State(_Message, frozen=True, tag="state"):
     """The result of the additional health check, while the resource is online."""
     waits_for_network: bool = False
     """True while the resource is online, but one of its addresses waits for its interface."""
+    disk_hangs: bool = False
+    """True if the resource cannot stop, because its disk hangs."""
     waiting_properties: tuple[str, ...] = ()
     """The changed properties that the resource, which is online, uses only after its next start."""
 

@@ -10,7 +10,14 @@ from quorate.core.group_run import BringOnline, Command, End, GroupRun, Respecif
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, ResourceSpec, is_as_desired
+from quorate.model.resources.workload import (
+    Assignment,
+    GroupFact,
+    GroupIntent,
+    ResourceFlags,
+    ResourceSpec,
+    is_as_desired,
+)
 
 ONLINE = GroupIntent(persistent_state=True)
 
@@ -75,6 +82,10 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     assert host.run.resource_that_needs_fencing(host.members) == ""
     fencing = replace(host.members["b"], stop_failure_action="fence")
     assert host.run.resource_that_needs_fencing({**host.members, "b": fencing}) == "b"
+    assert host.run.resource_with_hanging_disk(host.members) == ""
+    host.run.reported("b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
+    assert host.run.resource_with_hanging_disk(host.members) == "b"
+    assert host.run.resource_with_hanging_disk({"b": replace(fencing, critical=False)}) == ""
     host.run.reported("b", "offline", "")
     host.run.reported("a", "offline", "")
     host.step()

@@ -12,6 +12,7 @@ from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
+from quorate.resource_host.outages import Outages
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,
@@ -32,6 +33,7 @@ class QuietHost(ResourceHost):
 
     def __init__(self, secret_keys: SecretKeys | None = None) -> None:
         self.calls = CallTable()
+        self.outages = Outages()
         self.known_secrets = KnownSecrets()
         self.secret_keys = secret_keys or sealing.read_keyring_text("")
         self.processes = MemoryProcesses(World())

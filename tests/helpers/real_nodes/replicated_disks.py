@@ -42,14 +42,14 @@ class WrittenDisk:
     def __init__(self, machines: Machines) -> None:
         self.machines, self.lab = machines, machines.lab
 
-    def create(self) -> None:
+    def create(self, device: str = DISK, *settings: str) -> None:
         """Create the group, and wait until the primary relies on its standby."""
         machines, group = self.machines, ("--group", "files")
         for number in machines.nodes:
             machines.run(number, "cat >/usr/local/lib/writer.py; sync", text=WRITER)
         machines.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         machines.quorate("group", "create", "files", "--set", "failover_threshold=1000")
-        given = (f"device={DISK}", "file_system=ext4", "copy_rate_mib=12")
+        given = (f"device={device}", "file_system=ext4", "copy_rate_mib=12", *settings)
         for name, kind, needs, values in (
             ("disk", "Replicated Disk", OWNERS, given),
             ("data", "File System", ("--depends-on", "[disk]"), ("device=/dev/drbd0", "mount_point=/srv/data")),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.api.call import Call, NoInput, always_met
+from quorate.api.call import Call, NoInput, always_met, one_change
 from quorate.api.handlers.path_handlers import with_path_warning
 from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
@@ -55,6 +55,7 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
     )
 
 
+@one_change
 async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
     """Set properties of the cluster. A caller that waits gets the answer when the cluster's own address is online."""
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)

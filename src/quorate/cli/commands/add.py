@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
+from quorate.cli.lease_question import with_chosen_lease
 from quorate.cli.other_machines import say_step
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, changes, ignore_agent, not_empty, parse_pairs, print_problem, split_names
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
 KINDS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a template. Without one, the group has only a disk, an address, or both."""
-OF_REPLICATED_DISK: Final = re.compile(r"(minor|take_over_from|copy_rate_mib|device@[^=]+)=")
+OF_REPLICATED_DISK: Final = re.compile(r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)=")
 """The properties that do not belong to the server, but to the replicated disk below it."""
 FIRST_START_S: Final = 120.0
 """The usual time limit. The first start can create a database, or fetch an image."""
@@ -120,7 +121,7 @@ def add(
         changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)
     except Refused as refused:
         raise Refused([_placed(one, resources) for one in refused.problems]) from None
-    changed = with_findings(changed, found)
+    changed = with_findings(with_chosen_lease(session, changed), found)
     failed = f"created, but it does not start. Correct it, or remove it with: quorate group destroy {quote(name)} --yes"
     if session.preview and not session.as_json:
         for disk in (one.properties for one in resources if one.name == REPLICATED):

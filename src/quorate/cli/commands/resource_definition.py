@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from quorate.cli.lease_question import with_chosen_lease
 from quorate.cli.node_checks import node_warnings, with_findings
 from quorate.cli.noun import PropertyCommand
 from quorate.cli.property_values import given_properties
@@ -113,7 +114,7 @@ def create(
     )
     found = node_warnings(session, question_about(request))
     changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
-    session.finish(with_findings(changed, found), "created")
+    session.finish(with_findings(with_chosen_lease(session, changed), found), "created")
 
 
 @click.command("set", cls=PropertyCommand)

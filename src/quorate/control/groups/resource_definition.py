@@ -34,6 +34,7 @@ from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.reasons import node_name
+from quorate.core.timing_advice import open_lease_question
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import (
@@ -179,7 +180,7 @@ def create_resource(
     if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
-    problems += durability_problems(view, manifest, None, spec)
+    problems += durability_problems(view, manifest, None, spec) + open_lease_question(view, spec)
     if has_errors(problems):
         raise Refused(problems)
     change = Change(

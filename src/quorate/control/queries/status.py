@@ -73,7 +73,13 @@ from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_status, storage_objection, storage_problem, voter_name
 from quorate.core.reasons import node_name
-from quorate.core.timing_advice import lease_advice, slowest_timings, takeover_bound_s
+from quorate.core.timing_advice import (
+    lease_advice,
+    lease_choices,
+    open_lease_question,
+    slowest_timings,
+    takeover_bound_s,
+)
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, Severity, error, warning
@@ -118,6 +124,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         cannot_suspend={
             node_name(view, node): why for node in sorted(view.nodes) if (why := software_of(view, node).cannot_suspend)
         },
+        lease_choices=lease_choices(view),
         advice=tuple(lease_advice(view, timings, context.wall_time_s())),
     )
 
@@ -182,6 +189,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())
     found += path_problems(view)
+    found += open_lease_question(view)
     found += _network_problems(view)
     for key, why in sorted((view.damaged | view.authority.damaged).items()):
         found.append(error("record_damaged", where=key, record=key, why=why))

@@ -399,7 +399,10 @@ def _explain_failed_stops(
                 f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds",
             )
             own = shlex.quote(view.resource_name(resource))
-            if resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
+            if state.flags.disk_hangs and assignment is not None:
+                owner = shlex.quote(node_name(view, assignment.owner))
+                steps += (f"or switch {owner} off, and then run: quorate node confirm-off {owner}",)
+            elif resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
                 steps += (f"or kill its processes: quorate resource set {own} --stop-failure-action end",)
             sentences.append(sentence)
             remedies += steps

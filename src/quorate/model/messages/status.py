@@ -94,6 +94,12 @@ PROBLEMS: Final[Messages] = {
         "node has a lease again. It is killed if another node has taken it over, or after its `suspend_limit_s`.",
         remedy="repair the networks, or start the other nodes",
     ),
+    "lease_not_chosen": Message(
+        "a short network outage kills each group with a disk or a virtual machine",
+        cause="Such a group cannot be suspended, so it survives only as long as the lease. A longer lease slows the "
+        "takeover of all groups, so the cluster does not choose it by itself.",
+        remedy="choose with `quorate cluster set`: {long}, or {short}",
+    ),
     "lease_too_short_for_pauses": Message(
         "{node!n} {pause:stood still} for {longest} s ({times} in 30 days); a lease of {lease} s would outlast that",
         cause="Snapshots, live migrations and swapping stop a machine, and other nodes take its groups after its "

@@ -336,6 +336,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """The result of the additional health check; None without a check, and before its first try has ended."""
     waits_for_network: bool = False
     """True while an address of the resource is missing, and is expected back (decision 0217)."""
+    disk_hangs: bool = False
+    """True if the resource cannot stop, because its disk hangs."""
     waiting_properties: tuple[str, ...] = ()
     """The changed properties that the resource, which is online, uses only after its next start."""
 

@@ -308,6 +308,7 @@ def flags_of(state: channel.State) -> ResourceFlags:
         maintained=state.maintained,
         check=state.check,
         waits_for_network=state.waits_for_network,
+        disk_hangs=state.disk_hangs,
         waiting_properties=state.waiting_properties,
     )
 

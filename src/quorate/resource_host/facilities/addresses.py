@@ -29,6 +29,8 @@ from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.holdings import HoldingsClient
+from quorate.resource_host.outages import Outages
+from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
@@ -66,9 +68,11 @@ class HostedAddresses(Addresses):
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
         on_wait: Callable[[bool], None] = lambda _: None,
+        outages: Outages | None = None,
     ) -> None:
         """`on_wait` is told if any address waits to be added again, each time that this may have changed."""
         self._on_wait = on_wait
+        self._outages = outages or Outages()
         self._resource_id = resource_id
         self._address_table = address_table
         self._holdings = holdings
@@ -209,7 +213,7 @@ class HostedAddresses(Addresses):
         while True:
             await asyncio.sleep(RESTORE_PAUSE_S)
             problem = await self._add_again(address, watch)
-            if not problem or clock.time() - began_s >= watch.wait_s:
+            if not problem or (clock.time() - began_s >= watch.wait_s and not self._outages.excuses(boot_time_s())):
                 break
         del self._restorations[address]
         if problem:

@@ -29,11 +29,14 @@ from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_inner_mounts
 from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
+from quorate.resource_host.facilities.disk_watch import DiskWatch
 from quorate.resource_host.facilities.holdings import HoldingsClient
 from quorate.resource_host.facilities.stored_values import refusal_words
+from quorate.resource_host.outages import Outages
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed, Mounts
@@ -45,6 +48,7 @@ PROGRAM_LIMIT_S: Final = 86_400.0
 ANSWER_LIMIT_S: Final = 5.0
 """Seconds in which the server of a network file system must answer."""
 CHECK_INTERVAL_S: Final = 0.02
+HANG_CHECK_S: Final = 1.0
 KILL_LIMIT_S: Final = 2.0
 """Seconds in which killed processes must have ended, before the file system is shut down although they use it."""
 RELEASE_LIMIT_S: Final = 5.0
@@ -63,7 +67,12 @@ class HostedMounts(Mounts):
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
         ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
+        on_stuck: Callable[[bool], None] = lambda _: None,
+        outages: Outages | None = None,
     ) -> None:
+        """`on_stuck` is told at each `cut` if a disk that hangs prevents it."""
+        self._on_stuck, self._outages = on_stuck, outages or Outages()
+        self._watch: DiskWatch | None = None
         self._ask = ask
         self._resource_id = resource_id
         self._holdings = holdings
@@ -97,6 +106,21 @@ class HostedMounts(Mounts):
             path, holding, mounts = _look_at(device)
             if mounts and all(map(file_systems.was_shut_down, mounts)):
                 await self._remove_mounts(path, holding)
+
+    @override
+    async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
+        await self._end_watch()
+        if timeout_ms:
+            self._watch = DiskWatch(file_systems.real_path(device), timeout_ms / 1000, self._outages, on_hang)
+
+    @override
+    def disk_hang(self) -> str:
+        return self._watch.hang if self._watch is not None else ""
+
+    async def _end_watch(self) -> None:
+        watch, self._watch = self._watch, None
+        if watch is not None:
+            await watch.stop()
 
     @override
     def fault(self, device: str, point: str) -> str:
@@ -176,6 +200,19 @@ class HostedMounts(Mounts):
         path = file_systems.real_path(device)
         if path not in self._held:
             return
+        work = start_task(self._cut(path), f"cut {path}", raises=Exception) if not self.disk_hang() else None
+        try:
+            while work is not None and not self.disk_hang():  # the disk can begin to hang at any step
+                if (await asyncio.wait({work}, timeout=HANG_CHECK_S))[0]:
+                    work.result()
+                    return
+        finally:
+            self._on_stuck(bool(self.disk_hang()))
+            if work is not None:
+                work.cancel()
+        raise MountFailed(self.disk_hang())
+
+    async def _cut(self, path: str) -> None:
         if self._mounts(path):
             # A program that writes during the shutdown could hear from the kernel that lost data are on the disk.
             await self._end_holders(path, signal.SIGKILL, 0.0)
@@ -195,6 +232,7 @@ class HostedMounts(Mounts):
             await in_thread(replicated_disks.end_now, minor)
         except OSError as problem:
             raise MountFailed(problem.strerror or str(problem)) from problem
+        await self._end_watch()
         if minor in self._replicated_disks:
             self._replicated_disks.remove(minor)
             await self._holdings.release(self._resource_id, ReplicatedDiskHolding(minor))
@@ -288,6 +326,7 @@ class HostedMounts(Mounts):
         await self._forget(path)
 
     async def _forget(self, path: str) -> None:
+        await self._end_watch()
         holding = self._held.pop(path, None)
         if holding is not None:
             await self._holdings.release(self._resource_id, holding)

@@ -12,8 +12,9 @@ from functools import partial
 from typing import Final, assert_never
 
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
+from quorate.resource_host.outages import Outages
 from quorate.resource_host.type_code import Allowance, readable
-from quorate.runtime.clock import paused_s, running_time_s
+from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
 from quorate.runtime.service_checks import connect_to, failure_reason, request_from
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
@@ -21,6 +22,8 @@ from quorate.wire.host_channel import Open
 
 STARTING_INTERVAL_S: Final = 1.0
 """The longest pause between two tries while the resource starts, so that the end of the start is noticed soon."""
+EXCUSED_PAUSE_S: Final = 1.0
+"""The pause before a check is repeated that has failed during a network outage."""
 NEW_PROBLEMS: Final = (5, 60.0)
 """How many results that differ only in their text are reported in how many seconds. Each is written to the database."""
 
@@ -32,9 +35,9 @@ class HealthCheckFailed(Exception):
 class RepeatedCheck:
     """Owns the task that repeats the health check of one resource. `changed` is called when `result` is new."""
 
-    def __init__(self, changed: Callable[[], None]) -> None:
+    def __init__(self, changed: Callable[[], None], outages: Outages) -> None:
         self.result: CheckResult | None = None
-        self._changed = changed
+        self._changed, self._outages = changed, outages
         self._task: asyncio.Task[None] | None = None
         self._settings: tuple[object, ...] = ()
         self._new_problems = Allowance(*NEW_PROBLEMS)
@@ -67,10 +70,13 @@ class RepeatedCheck:
         while True:
             has_passed = self.result is not None and self.result.has_passed
             is_starting = not has_passed and running_time_s() < start_ends_s
-            before_s = paused_s()
+            before_s, began_s = paused_s(), boot_time_s()
             problem = await try_health_check(spec, processes)
             if problem and paused_s() != before_s:
                 continue  # a suspension has disturbed the check
+            if problem and self._outages.excuses(began_s):
+                await asyncio.sleep(EXCUSED_PAUSE_S)
+                continue
             failures = failures + 1 if problem and not is_starting else 0
             if not problem:
                 self._report(CheckResult(check_id=check_id, state="passing", has_passed=True))

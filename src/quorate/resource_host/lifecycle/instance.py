@@ -24,7 +24,7 @@ from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resource_host.lifecycle.context import LOG_LINES, LOG_TEXT_LIMIT, HostOfContext, InstanceContext
-from quorate.resource_host.lifecycle.health_check import RepeatedCheck
+from quorate.resource_host.lifecycle.health_check import EXCUSED_PAUSE_S, RepeatedCheck
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.resource_host.lifecycle.replica import HostedReplica
 from quorate.resource_host.lifecycle.safe_paths import SafePaths
@@ -32,8 +32,9 @@ from quorate.resource_host.lifecycle.short_faults import start_patiently
 from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.lifecycle.type_end import TypeEnd
 from quorate.resource_host.lifecycle.type_notices import Notice, notices
+from quorate.resource_host.outages import Outages
 from quorate.resource_host.type_code import Allowance, call_type, readable
-from quorate.runtime.clock import paused_s, running_time_s
+from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError, HoldRefused
@@ -61,6 +62,7 @@ class ResourceHost(HostOfContext, Protocol):
     """The part of a resource host that an instance needs."""
 
     start_notes: StartNotes
+    outages: Outages
 
     def report(self, state: State | ReplicaReport) -> None:
         """Send the state of a resource to every connected service."""
@@ -129,7 +131,7 @@ class Instance:
         self.reports = ProgramReports()
         """What the programs of the resource have reported since the last start."""
         self._has_start_note = False
-        self._waits_for_network = False
+        self._waits_for_network = self._disk_hangs = False
         self._probed_token = 0
         self._lost_network_token = 0
         """The assignment under which the resource has just lost its network, and has waited for it already."""
@@ -151,7 +153,7 @@ class Instance:
         self._paths = SafePaths(kind.manifest)
         self._ending: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()))
+        self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()), resource_host.outages)
         self._notice_task: asyncio.Task[None] | None = None
         """The task that gives notices to the resource type, one after the other.
 
@@ -184,6 +186,7 @@ class Instance:
             maintained=resource.maintained,
             check=self._health_check.result,
             waits_for_network=self._waits_for_network and self.is_primary,
+            disk_hangs=self._disk_hangs,
             waiting_properties=self._waiting_names() if self.is_primary else (),
         )
 
@@ -198,6 +201,12 @@ class Instance:
         """Report if an address waits for its interface, because health checks of the group can fail meanwhile."""
         is_news, self._waits_for_network = waits != self._waits_for_network, waits
         if is_news and self.is_primary:
+            self._resource_host.report(self.state())
+
+    def note_disk_hang(self, hangs: bool) -> None:
+        """Report if the resource cannot stop because its disk hangs. Then only a reset of the node ends its writes."""
+        is_news, self._disk_hangs = hangs != self._disk_hangs, hangs
+        if is_news:
             self._resource_host.report(self.state())
 
     def change(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
@@ -497,7 +506,7 @@ class Instance:
 
     async def _poll(self, poll: phases.Poll) -> None:
         check = self._type.looks_alive if poll is phases.Poll.LOOKS_ALIVE else self._type.is_alive
-        detail, before_s = "the thorough health check failed", paused_s()
+        detail, before_s, began_s = "the thorough health check failed", paused_s(), boot_time_s()
         async with self._calls.alone(poll.value):
             try:
                 answer: object = await call_type(check)
@@ -512,6 +521,11 @@ class Instance:
                     detail = readable(f"{poll.value} returned {answer!r}, and not True or False")
         if not alive and paused_s() != before_s:  # a suspension has disturbed the check
             await self._poll(poll)
+            return
+        if not alive and self._resource_host.outages.excuses(began_s):
+            await asyncio.sleep(EXCUSED_PAUSE_S)
+            if self.resource.phase is phases.Phase.ONLINE:
+                self._calls.spawn(poll.value, self._poll(poll))
             return
         if not alive and poll is not phases.Poll.LOOKS_ALIVE:
             self.log(f"{poll.value} failed: {detail}", level="warning")

@@ -26,6 +26,14 @@ class Device(Protocol):
         """Return True if the device is up with another disk or number than the properties name now."""
         ...
 
+    def hang(self) -> str:
+        """Return that the disk below the device hangs, or an empty text."""
+        ...
+
+    async def detach(self) -> None:
+        """Treat the disk as failed, and give up the requests that wait for it."""
+        ...
+
     async def content(self) -> Content:
         """Return what is on the disk. The device is down. A disk that something else uses is refused."""
         ...

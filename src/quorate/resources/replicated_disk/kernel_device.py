@@ -13,7 +13,7 @@ import re
 import secrets
 import shutil
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -29,6 +29,7 @@ from quorate.resources.replicated_disk.device import Device, Note
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import Position
 from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
@@ -83,6 +84,14 @@ class KernelDevice(Device):
         return (used.device, used.minor) != (wanted.device, wanted.minor)
 
     # ---------------------------------------------------------------- the disk, and the note about it
+
+    @override
+    def hang(self) -> str:
+        return self._context.mounts.disk_hang()
+
+    @override
+    async def detach(self) -> None:
+        await run(drbd.SETUP, "detach", self._minor, "--force")
 
     @override
     async def content(self) -> Content:
@@ -159,6 +168,8 @@ class KernelDevice(Device):
             await self.end()
             raise
         (self._marks / drbd.ENDED).unlink()
+        warn = partial(self._context.log, level="warning")
+        await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
     def _make_marks(self) -> None:
         """Let the kernel call the handler. It accepts only a short path, and programs in /run cannot be executed."""
@@ -276,9 +287,17 @@ async def _in_kernel(work: Callable[[], None]) -> None:
         raise ResourceFailed(f"the connection cannot be set up: {problem.strerror}") from problem
 
 
+@cache
+def _work_on(disk: str) -> DiskWork:
+    """Return the one worker of a disk. A call that hangs for ever would end the whole resource host."""
+    return DiskWork(disk, PROGRAM_LIMIT_S)
+
+
 async def _on_disk(work: Callable[[str], T], disk: str) -> T:
     try:
-        return await in_thread(work, disk)
+        return await _work_on(disk).run(partial(work, disk))
+    except DiskNotResponding as problem:
+        raise ResourceFailed(str(problem)) from problem
     except OSError as problem:
         if problem.errno == errno.EBUSY:
             raise CannotComeOnlineHere(f"{disk} is mounted, or another device uses it; see: lsblk {disk}") from problem

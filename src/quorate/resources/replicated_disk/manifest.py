@@ -10,7 +10,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.replicated_disks import REPLICATED_DISK
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.resources.shared_properties import number_property
+from quorate.resources.shared_properties import DISK_TIMEOUT, number_property
 
 MANIFEST: Final = Manifest(
     name=REPLICATED_DISK,
@@ -57,6 +57,7 @@ MANIFEST: Final = Manifest(
             minimum=1,
             maximum=4096,
         ),
+        DISK_TIMEOUT,
     ),
 )
 
@@ -70,6 +71,7 @@ class Settings(msgspec.Struct, frozen=True):
     file_system: str
     take_over_from: str | None
     copy_rate_mib: int
+    disk_timeout_ms: int
 
     def takes_over_from(self, node: str) -> bool:
         """Return True if a person has said that this node has the valid data."""

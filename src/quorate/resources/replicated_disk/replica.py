@@ -86,20 +86,24 @@ class DiskReplica(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return that the disk has failed, if it has."""
-        return self._problem
+        """Return that the disk has failed or hangs, if it does."""
+        return self._problem or self.device.hang()
 
     async def _status_of_primary(self) -> Status:
         """Return the state of the device. If it does not work, fail without a word about the standby.
 
         Otherwise the cluster would record that this replica is alone, and the standby could not take over.
         """
-        status = self.device.status()
+        status, hang = self.device.status(), self.device.hang()
+        if hang and status is not None and status.is_in_sync and not self._is_alone:  # the standby has every write
+            await self.device.write_note("failed")  # first, because DRBD calls no handler for this
+            await self.device.detach()
+            status = self.device.status()
         if status is not None and status.is_primary and status.has_disk:
             return status
         words = "the device is not primary any more"
         if status is not None and not status.has_disk:
-            words = f"the disk {self.read_settings(Settings).device} has failed; see dmesg"
+            words = hang or f"the disk {self.read_settings(Settings).device} has failed; see dmesg"
             await self._note_failed_disk(status)
         self.context.report_failure("general", words)
         raise ResourceFailed(words)

@@ -12,6 +12,7 @@ So when the lease of a node ends, the sentinel unmounts it by force.
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -24,7 +25,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.replicated_disks import is_replicated_device
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.resources.shared_properties import ms_property
+from quorate.resources.shared_properties import DISK_TIMEOUT, ms_property
 from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
 from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
@@ -88,6 +89,7 @@ MANIFEST: Final = Manifest(
             maximum=600_000,
         ),
         RESERVATION,
+        DISK_TIMEOUT,
     ),
 )
 
@@ -101,6 +103,7 @@ class Settings(msgspec.Struct, frozen=True):
     options: str
     grace_ms: int
     reservation: Choice
+    disk_timeout_ms: int
 
 
 NETWORK_KINDS: Final = ("nfs", "cifs", "sshfs")
@@ -157,6 +160,9 @@ class FileSystem(ResourceType):
             await self.context.mounts.mount(
                 self._device, settings.mount_point, settings.file_system, settings.options, password
             )
+            if not on_server and not is_replicated_device(settings.device):  # a Replicated Disk watches its own disk
+                fail = partial(self.context.report_failure, "general")
+                await self.context.mounts.watch_disk(self._device, settings.disk_timeout_ms, fail)
         except DeviceMissing as problem:
             raise MissingForNow(str(problem)) from problem
         except (MountedElsewhere, DiskTaken) as problem:  # on another node, it would be mounted a second time
@@ -207,8 +213,9 @@ class FileSystem(ResourceType):
         return True
 
     async def _problem(self) -> str:
-        point = self.read_settings(Settings).mount_point
-        return self.context.mounts.fault(self._device, point) or await self.context.reservations.fault(self._device)
+        point, mounts = self.read_settings(Settings).mount_point, self.context.mounts
+        problem = mounts.disk_hang() or mounts.fault(self._device, point)
+        return problem or await self.context.reservations.fault(self._device)
 
 
 def _mount_point_fault(folder: Path) -> str:

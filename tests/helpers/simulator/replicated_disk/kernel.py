@@ -41,6 +41,7 @@ class Disk:
     signatures: tuple[str, ...] = ()
     size_bytes: int = SIZE_BYTES
     fails: bool = False
+    hangs: bool = False
 
     @property
     def ancestry(self) -> Ancestry:
@@ -261,6 +262,15 @@ class TwinDevice(Device):
     @override
     def is_outdated(self) -> bool:
         return self.is_up and self.has_new_properties
+
+    @override
+    def hang(self) -> str:
+        return "the disk hangs" if self.disk.hangs and self.is_up else ""
+
+    @override
+    async def detach(self) -> None:
+        await Turn()
+        self.lose_disk(is_noted=False)
 
     async def _use_disk(self) -> None:
         await Turn()

@@ -13,6 +13,7 @@ from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
+from quorate.core.failover.hanging_disk import may_reset_for
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.group_run import GroupRun
 from quorate.core.group_run.durations import last_durations
@@ -181,6 +182,10 @@ class GroupOwner:
         if due is not None:
             self.due[group] = min(due, self.due.get(group, due))
         stuck = run.resource_that_needs_fencing(members)
+        if (hanging := run.resource_with_hanging_disk(members)) and may_reset_for(
+            self._view, self.node, group, order.wall_s
+        ):
+            stuck = hanging
         if stuck:
             self.stuck_groups[group] = stuck
         else:

@@ -1,0 +1,38 @@
+"""Asks for the lease of the cluster, after a command has added the first disk or virtual machine."""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING
+
+from quorate.cli.questions import ask
+from quorate.cli.terminal import say
+
+if TYPE_CHECKING:
+    from quorate.cli.session import Session
+    from quorate.schema.changes import ChangeResponse
+
+
+def with_chosen_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
+    """Let a person at a terminal choose. Return the response, with its warning about the lease if nobody has chosen."""
+    from quorate.model.base import replace
+    from quorate.model.problems import Refused
+    from quorate.schema.changes import PropertyChange
+    from quorate.schema.objects import ClusterStatus
+
+    others = tuple(one for one in changed.warnings if one.code != "lease_not_chosen")
+    if others == changed.warnings or session.as_json or session.preview:
+        return changed
+    if not (sys.stdin and sys.stdin.isatty() and sys.stderr.isatty()):
+        return changed
+    choices = {str(number): one for number, one in enumerate(session.fetch(ClusterStatus, "cluster").lease_choices, 1)}
+    say("A group with a disk is killed if a network outage outlasts the lease. The cluster has one lease:", err=True)
+    for number, choice in choices.items():
+        say(f"  {number}) {choice.words}", err=True)
+    try:
+        chosen = choices[ask("Choose 1 or 2, or type 'later'", "").strip()]
+    except (KeyError, Refused):
+        return changed
+    session.change("PATCH", "cluster", body=PropertyChange(properties={"lease_ms": chosen.lease_ms}))
+    say(f"the cluster now has lease_ms={chosen.lease_ms}")
+    return replace(changed, warnings=others)

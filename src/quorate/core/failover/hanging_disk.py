@@ -1,0 +1,26 @@
+"""Decide if a node is reset because the shared disk of one of its groups hangs (decision 0284).
+
+The writes that wait in its kernel can still reach the disk. So the group can start elsewhere only after a reset.
+"""
+
+from __future__ import annotations
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.failover.maintenance import in_maintenance
+from quorate.core.fencing.available_proof import has_automatic_proof
+from quorate.core.fencing.required_proof import required_level
+from quorate.core.quorum.outlook import keeps_quorum_without
+from quorate.model.resources.workload import wants_online
+
+
+def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bool:
+    """Return True if the cluster can reset `node` by itself, and would then start the group on another node."""
+    members, others = view.resources_of.get(group, {}).values(), view.authority.up().keys() - {node}
+    able = (n for n in others if all(not m.possible_owners or n in m.possible_owners for m in members))
+    return (
+        wants_online(view.intent(group))
+        and in_maintenance(view, group, node, wall_s) is None
+        and any(not view.node_intent(other).paused for other in able)
+        and has_automatic_proof(view, node, required_level(view, group))
+        and keeps_quorum_without(view, (node,))
+    )

@@ -1,0 +1,31 @@
+"""A node whose shared disk hangs is reset only if that brings the group back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+from in_memory.small_views import Cluster
+
+from quorate.core.failover.hanging_disk import may_reset_for
+from quorate.model import keys
+from quorate.model.membership import WatchdogFact
+
+OBSTACLES: dict[str, Callable[[Cluster], object]] = {
+    "no watchdog": lambda made: made.member(3, incarnation_id="b"),
+    "no majority without it": lambda made: made.member(1, up=False),
+    "no other owner": lambda made: made.resource("server", possible_owners=(3,)),
+    "the other owner is paused": lambda made: made.node(2, paused=True),
+    "stopped": lambda made: made.group(online=False),
+}
+
+
+@pytest.mark.parametrize("obstacle", OBSTACLES)
+def test_node_is_not_reset_in_vain(obstacle: str) -> None:
+    made = Cluster()
+    made.group()
+    made.resource("disk", required_proof="watchdog", possible_owners=(2, 3))
+    made.put(keys.fact(3, "watchdog"), WatchdogFact(incarnation="3.a", timeout_s=5.0))
+    assert may_reset_for(made.view, 3, "g", 0.0)
+    OBSTACLES[obstacle](made)
+    assert not may_reset_for(made.view, 3, "g", 0.0)
