@@ -23,6 +23,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.scenario import Scenario, group_processes
 from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, let_fail
 from quorate.model.base import decode, encode, replace
+from quorate.resource_host.lifecycle.state_machine import STEADY_S
 from quorate.schema.objects import ReplicationView
 
 pytestmark = pytest.mark.root
@@ -121,6 +122,19 @@ def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Sc
     assert answer_of(scenario, former, "CREATE TABLE after_silence ()") == ""
     trial.wait_for_replicas()
     assert (primary_of(scenario), all(map(can_run, servers))) == (former, True)
+
+
+@pytest.mark.soak
+def test_primary_stays_on_its_node_although_five_queries_are_killed(scenario: Scenario) -> None:
+    ReplicaTrial(scenario, "db", random.Random(1)).wait_for_replicas()
+    former = primary_of(scenario)
+    kill = f"SELECT pg_sleep({STEADY_S + 1}); COPY (SELECT) TO PROGRAM 'kill -9 \\$PPID'"
+    for _ in range(5):
+        assert "connection to server was lost" in answer_of(scenario, former, kill)
+        scenario.until(
+            "it is primary again", lambda: answer_of(scenario, former, "SELECT pg_is_in_recovery()") == "f\n"
+        )
+    assert "was terminated by signal 9" in scenario.cli(1, "resource", "show", "postgres")
 
 
 @pytest.mark.soak

@@ -299,3 +299,20 @@ async def test_failover_works_despite_settings_and_commands_of_users(replicas: t
     assert (await order_of(second))[0] == 2
     assert await ask(2, "GET", "a") == "1"
     assert await administer(second, "CONFIG", "GET", "min-replicas-to-write") == "min-replicas-to-write\n1"
+
+
+@pytest.mark.root
+async def test_replica_that_cannot_reach_its_primary_is_stalled(
+    replicas: tuple[Redis, Redis, Redis], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second, _ = replicas
+    await first.create()
+    await promote(first, 1)
+    await second.rebuild(at(1))
+    await second.position()
+    assert not second.details().stall
+    await first.terminate()
+    monkeypatch.setattr("quorate.resources.redis.resource.CONNECT_S", 0.3)
+    async with asyncio.timeout(LIMIT_S):
+        while "cannot reach the primary on n1 (127.0.0.1, port" not in second.details().stall:
+            await second.position()

@@ -212,6 +212,12 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
 class Copying(Recording):
     """A replica whose copy from the node `lost` never ends, and that cannot start to follow the node `large`."""
 
+    source = ""
+
+    @override
+    async def fits(self) -> bool:
+        return self.source != "hasty"  # this primary has removed what its new copy needs
+
     @override
     async def stand_by(self, primary: Replica | None) -> None:
         self.calls.append("stand_by")
@@ -221,6 +227,7 @@ class Copying(Recording):
     @override
     async def rebuild(self, primary: Replica) -> None:
         self.calls.append("rebuild")
+        self.source = primary.node
         if primary.node == "lost":
             await asyncio.Event().wait()
 
@@ -346,3 +353,10 @@ async def test_data_are_adopted_once_also_if_the_host_restarts(tmp_path: Path) -
         assert (host.replicas[-1].used_generation, host.replicas[-1].complete) == (7, True)
         assert instance._type.calls == expected
         await instance.close()
+
+
+async def test_new_copy_is_reported_as_fitting_once_so_that_the_service_can_order_the_next(tmp_path: Path) -> None:
+    async with copying(tmp_path) as (take, _):
+        report = await take(ReplicaStep("r", 3, "rebuild", primary="hasty"))
+        assert (report.complete, report.fits) == (True, True)
+        assert not (await take(ReplicaStep("r", 3, "follow", primary="hasty"))).fits

@@ -67,6 +67,8 @@ class Program:
     """The largest number of open files for each process. 0 means the limit that the cluster service has."""
     allow_new_privileges: bool = False
     """If true, programs that this program starts can gain privileges by setuid or file capabilities, as sudo does."""
+    oom_score_adj: int = 0
+    """From -1000 to 1000. If memory runs out, the kernel kills processes with a higher value first."""
     max_processes: int = 0
     """The largest number of processes and threads of the program together. 0 means no limit."""
     max_memory_mib: int = 0

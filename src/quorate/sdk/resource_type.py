@@ -42,7 +42,7 @@ from quorate.sdk.units import Units
 
 Json = None | bool | int | float | str | list["Json"] | dict[str, "Json"]
 LogLevel = Literal["debug", "info", "warning", "error"]
-Failure = Literal["general", "embedded", "network_loss"]
+Failure = Literal["general", "embedded", "network_loss", "transient"]
 
 Settings = TypeVar("Settings", bound=msgspec.Struct)
 
@@ -204,7 +204,8 @@ class Context(Protocol):
 
         A failure of the kind *general* or *network_loss* ends the resource: its state becomes Failed, and `terminate`
         is called. After a failure of the kind *embedded* the resource runs on, and `embedded_failure_action` decides
-        what happens. If the resource is not online, the report is ignored.
+        what happens. A *transient* failure is one that a client has caused: it ends the resource, but its restart does
+        not count. In the first 5 s online, it is *general*. If the resource is not online, the report is ignored.
         """
         ...
 

@@ -79,6 +79,8 @@ class FailureKind(enum.Enum):
     GENERAL = "general"
     EMBEDDED = "embedded"
     NETWORK_LOSS = "network_loss"
+    TRANSIENT = "transient"
+    """A client has made the resource fail, so another node would do no better."""
 
 
 class OfflineReason(enum.Enum):

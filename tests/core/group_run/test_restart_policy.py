@@ -89,3 +89,13 @@ def test_unlimited_restart_threshold_remembers_at_most_10000_restarts() -> None:
     counts = Counts(restarts=tuple(float(n) for n in range(10_000)))
     counts = update_counts(counts, rules, "failed", 10_000.0, paused=False)
     assert (len(counts.restarts), counts.restart_at) == (10_000, 10_000.0)
+
+
+def test_transient_failures_use_up_no_restart_unless_restarts_are_forbidden() -> None:
+    counts = Counts()
+    for now in range(0, 120, 10):
+        counts = update_counts(counts, spec(), "failed", now, paused=False, is_transient=True)
+        assert (counts.restart_at, counts.restarts) == (now, ())
+        counts = came_online(started(counts, now))
+    rules = spec(restart_threshold=0)
+    assert gives_up(update_counts(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed")

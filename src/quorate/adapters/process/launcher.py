@@ -74,6 +74,7 @@ class Launch(LocalValue, kw_only=True):
     """The largest number of files that each process may have open. 0 means as many as the cluster service may have."""
     allow_new_privileges: bool = False
     """True if processes of the program may gain privileges by setuid or file capabilities, as sudo does."""
+    oom_score_adj: int = 0
     groups: tuple[str, ...] = ()
     """The `cgroup.procs` files of the control groups that the program joins."""
     socket: str = ""
@@ -358,6 +359,7 @@ def _request(launch: Launch) -> StartProgram:
         user=launch.user,
         open_files=launch.open_files,
         allow_new_privileges=launch.allow_new_privileges,
+        oom_score_adj=launch.oom_score_adj,
         groups=list(launch.groups),
         socket=launch.socket,
     )

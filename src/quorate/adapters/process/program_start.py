@@ -164,7 +164,7 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int) -
         environment = dict(request.environment)
         # The out-of-memory killer of the kernel must not kill the sentinel and its children, but it may kill programs.
         with contextlib.suppress(OSError):
-            Path("/proc/self/oom_score_adj").write_text("0")
+            Path("/proc/self/oom_score_adj").write_text(str(request.oom_score_adj))
         for group in request.groups:
             do_step(f"control group {group}", lambda group=group: Path(group).write_text("0"))  # type: ignore[misc]
         if files := request.open_files:

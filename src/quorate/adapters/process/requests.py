@@ -57,6 +57,7 @@ class StartProgram:
     groups: list[str]
     socket: str
     """The socket that the user of the program gets, or an empty text."""
+    oom_score_adj: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -50,7 +50,9 @@ class Counts(LocalValue):
     """When the owner last ordered a restart or a late retry."""
 
 
-def update_counts(counts: Counts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool) -> Counts:
+def update_counts(
+    counts: Counts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool, is_transient: bool = False
+) -> Counts:
     """Return the new counts of a resource that has failed and that is not starting or stopping now."""
     if counts.no_restart_reason == "paused" and not paused:
         counts = replace(counts, no_restart_reason="")
@@ -69,6 +71,8 @@ def update_counts(counts: Counts, spec: ResourceSpec, failure: Failure, now: flo
         return counts
     if counts.no_restart_reason:
         return _decide_late_retry(counts, spec, now, paused=paused)
+    if is_transient and spec.restart_action and spec.restart_threshold and not paused:
+        return replace(counts, restart_at=now + restart_delay_s(spec, 0))
     return _after_new_failure(counts, spec, now, paused=paused)
 
 

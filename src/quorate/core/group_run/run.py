@@ -333,7 +333,9 @@ class GroupRun:
                 run.count_as_offline()  # the host of the failed resource has ended it (ST-04)
                 continue
             assert run.state in ("failed", "cannot_here", "cannot_anywhere")
-            run.counts = restart_policy.update_counts(run.counts, spec, run.state, now, paused=paused)
+            run.counts = restart_policy.update_counts(
+                run.counts, spec, run.state, now, paused=paused, is_transient=run.flags.transient_failure
+            )
             if run.counts.retry_at is not None and run.starting_digest not in {"", run.digest} and not paused:
                 run.clear_counts()  # somebody has corrected its settings, so the failures say nothing any more
             due += [at for at in (run.counts.restart_at, run.counts.retry_at) if at is not None and at > now]

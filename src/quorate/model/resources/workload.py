@@ -327,6 +327,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """The reason why the resource must not be brought online, taken offline or moved. Empty if it is not locked."""
     network_failure: bool = False
     """True if the resource failed because its network failed."""
+    transient_failure: bool = False
+    """True if a client has made the resource fail. Its restart does not count."""
     found: str = ""
     """Parts of the resource that already ran before the cluster brought it online, so that the cluster did not start
     them."""

@@ -291,6 +291,7 @@ class HostedProcesses(Processes):
             ends_with_last=program.ends_with == "last_process",
             open_files=program.open_files,
             allow_new_privileges=program.allow_new_privileges,
+            oom_score_adj=program.oom_score_adj,
             groups=groups,
             socket=socket,
             secrets=self._secrets(),

@@ -94,6 +94,8 @@ class HostedReplica:
         self._troubled_reports = 0
         """How many reports in a row have found a problem."""
         self._is_not_followed = False
+        self._has_new_copy = False
+        """True until a copy is reported as fitting. Only then does the service order another one."""
         self._stopped_for: ReplicaRequest | None = None
         """The request of a person for which the replica was stopped, until the replica has carried it out."""
         self._task = start_supervised(f"replica {resource_id}", self._run)
@@ -209,6 +211,7 @@ class HostedReplica:
                 position = await self._type.position()
                 data = position.data if position else ""
                 await self._remember(number=step.number, complete=True, data=data, adoption=step.adoption.number)
+                self._has_new_copy = True
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
                 self._setting, self._since = (step.members, step.copies), in_force.order
@@ -291,6 +294,7 @@ class HostedReplica:
                 fits = await self._calls.call("fits", self._type.fits)
             if primary and not self._changed.is_set():
                 followers = dict(await self._calls.call("followers", self._type.followers))
+            fits = fits or self._has_new_copy
             if self._changed.is_set():
                 return  # the next report follows at once
             trouble, details = readable(self._type.problem()), self._details()
@@ -329,4 +333,5 @@ class HostedReplica:
             details=details,
             request=request,
         )
+        self._has_new_copy = False
         self._host.report_replica(self._last_report)

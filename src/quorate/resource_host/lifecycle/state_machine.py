@@ -19,7 +19,7 @@ UNABLE_TO_STOP if `terminate` fails again and again.
 
 from __future__ import annotations
 
-from typing import assert_never
+from typing import Final, assert_never
 
 from quorate.model.base import replace
 from quorate.resource_host.lifecycle.phases import (
@@ -50,6 +50,9 @@ from quorate.resource_host.lifecycle.phases import (
     Tick,
 )
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
+
+STEADY_S: Final = 5.0
+"""A resource that fails sooner after its start serves nobody, so no such failure is transient."""
 
 
 def deadline(resource: HostedResource) -> float | None:
@@ -206,6 +209,8 @@ def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now
 
 
 def _failure_reported(resource: HostedResource, kind: FailureKind, detail: str, now_s: float) -> Step:
+    if kind is FailureKind.TRANSIENT and (resource.phase is not Phase.ONLINE or now_s < resource.since_s + STEADY_S):
+        kind = FailureKind.GENERAL
     if resource.phase is Phase.STARTING and kind is not FailureKind.EMBEDDED:
         return replace(resource, early_failure=ResourceStatus(ReportedState.FAILED, detail, kind)), ()
     if resource.phase is not Phase.ONLINE:

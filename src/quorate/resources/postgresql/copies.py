@@ -74,7 +74,8 @@ class Copies:
         try:
             rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, limit_s=ASK_LIMIT_S)
         except QueryFailed as problem:
-            self.silence = f"it cannot reach the primary on {primary.node}: {problem}"
+            place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
+            self.silence = f"it cannot reach the primary on {place}: {problem}"
             is_refused = isinstance(problem, QueryRefused)
             self.refusal = (
                 f"this replica cannot log in to the primary on {primary.node}: {problem}" if is_refused else ""
@@ -218,6 +219,7 @@ class Copies:
         folder = self._server.settings.data_folder
         await self._server.run("/bin/rm", "-f", f"{folder}/{STANDBY_MARK}", f"{folder}/standby.signal")
         end = await self._recover()
+        self.progress = ""
         if end.exit_code != 0:
             raise ResourceFailed(f"the database of a former replica cannot be used: {end.text}")
 

@@ -14,6 +14,8 @@ CONNECT_S: Final = 10.0
 """A replica counts as stalled if it has neither kept a connection nor applied a change for so long."""
 APPLY_S: Final = 45.0
 """The same for a replica that receives changes. By default, a reader may delay it for 30 s."""
+GIVE_UP_S: Final = 120.0
+"""A replica gets a new copy if it cannot use the log of a primary that has answered for so long."""
 
 
 class Lags:
@@ -46,7 +48,7 @@ class Stall:
     """Watches the progress of one standby, since it has begun to follow a primary."""
 
     def __init__(self, now_s: float) -> None:
-        self._worked_s = now_s
+        self._worked_s = self._excused_s = now_s
         self._last: LogState | None = None
         self._is_connected = False
 
@@ -57,10 +59,18 @@ class Stall:
         if (last is not None and state.newest > last.newest) or (self._is_connected and state.replay == "idle"):
             self._worked_s = now_s
 
+    def is_hopeless(self, primary_problem: str, now_s: float) -> bool:
+        """Return True if only a new copy can help. Call this after each question to the primary."""
+        if primary_problem or self._is_connected or self._last is None or self._last.replay in {"paused", "blocked"}:
+            self._excused_s = now_s
+        return now_s - max(self._worked_s, self._excused_s) >= GIVE_UP_S
+
     def reason(self, primary_problem: str, now_s: float) -> str:
         """Return why the standby makes no progress, or an empty text. `primary_problem` says why it has no primary."""
-        if self._last is None or now_s - self._worked_s < (APPLY_S if self._is_connected else CONNECT_S):
+        if now_s - self._worked_s < (APPLY_S if self._is_connected else CONNECT_S):
             return ""
+        if self._last is None:  # it is sealed until the primary answers, or it still reads its own log
+            return primary_problem
         if self._last.replay == "paused":
             return "somebody has paused it; run SELECT pg_wal_replay_resume() there"
         if self._last.replay == "blocked":

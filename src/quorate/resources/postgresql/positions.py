@@ -6,6 +6,7 @@ the beginning of an entry whose end has not arrived.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from typing import Final
 
@@ -158,8 +159,8 @@ class PrimaryState(LocalValue, kw_only=True):
     data: str
     generation: int
     end: int
-    begin: int
-    """The beginning of the oldest file of its log."""
+    begins: Mapping[int, int]
+    """The beginning of the oldest file of its log, for each generation that has one."""
     earlier: Mapping[int, int]
     """The end of each earlier generation that belongs to the history of the data."""
     knows_prefix: bool
@@ -169,13 +170,24 @@ class PrimaryState(LocalValue, kw_only=True):
         """Return True if the primary has everything that a replica at this position has, and all that follows."""
         generation, place = position.order
         end = self.end if generation == self.generation else self.earlier.get(generation, -1)
-        return self.data == position.data and self.begin <= place <= end
+        return self.data == position.data and place <= end and self._can_send_from(place)
+
+    def _can_send_from(self, place: int) -> bool:
+        """PostgreSQL sends the end of a generation from the first file of the next one.
+
+        With an archive, a promotion renames the last file of its former generation, which can also be the first one.
+        """
+        needed = sorted((*(one for one, end in self.earlier.items() if end > place), self.generation))
+        begins = [self.begins.get(one, math.inf) for one in needed]
+        has_ends = all(begin <= self.earlier[one] for one, begin in zip(needed, begins[1:], strict=False))
+        return has_ends and min(begins[:2]) <= place
 
 
 PRIMARY_QUERY: Final = """WITH own AS (
 SELECT pg_walfile_name(pg_current_wal_lsn()) AS file WHERE NOT pg_is_in_recovery())
 SELECT (SELECT system_identifier FROM pg_control_system()), left(file, 8), pg_current_wal_flush_lsn() - '0/0',
-(SELECT min(substr(name, 9)) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'),
+(SELECT string_agg(oldest, ' ') FROM (SELECT min(name COLLATE "C") AS oldest FROM pg_ls_waldir()
+WHERE name ~ '^[0-9A-F]{24}$' GROUP BY left(name, 8)) AS files),
 pg_size_bytes(current_setting('wal_segment_size')),
 convert_from(pg_read_binary_file('pg_wal/' || left(file, 8) || '.history', 0, 1000000, true), 'UTF8'),
 current_setting('quorate.name_prefix', true)
@@ -193,7 +205,10 @@ def read_primary(rows: list[Row]) -> PrimaryState | None:
         data=data,
         generation=int(generation, 16),
         end=int(end),
-        begin=(int(oldest[:8], 16) << 32) + int(oldest[8:], 16) * int(file_bytes),
+        begins={
+            int(name[:8], 16): (int(name[8:16], 16) << 32) + int(name[16:], 16) * int(file_bytes)
+            for name in oldest.split()
+        },
         earlier={int(words[0]): log_place(words[1]) for words in branches if len(words) > 1 and words[0].isdigit()},
         knows_prefix=bool(prefix),
     )

@@ -25,6 +25,7 @@ from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.backups.backups import Backups, check_schedules
 from quorate.resources.postgresql.changes import Changes
 from quorate.resources.postgresql.copies import Copies
+from quorate.resources.postgresql.crash import find_crash
 from quorate.resources.postgresql.disk_check import DiskCheck
 from quorate.resources.postgresql.folders import Folders, data_version
 from quorate.resources.postgresql.full_disk import FullDisk
@@ -45,6 +46,7 @@ from quorate.resources.postgresql.trial import check_values
 from quorate.resources.program_checks import check_program
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
 
@@ -116,6 +118,7 @@ class Postgresql(ReplicatedType):
         """The replica that this one should follow. It follows only if the other one can continue its data."""
         self._fits = True
         self._streams = False
+        self._end_report: asyncio.Task[None] | None = None
 
     @override
     async def close(self) -> None:
@@ -218,6 +221,8 @@ class Postgresql(ReplicatedType):
                     return await self._server.wait_until_ready()
             await self._copies.ask(primary)
             await self._setting.write_credentials()
+            if await self._server.misses_log():
+                raise ResourceFailed(f"{primary.node} has removed WAL that the copy needs; raise wal_keep_size")
 
     # ---------------------------------------------------------------- standby
 
@@ -318,6 +323,8 @@ class Postgresql(ReplicatedType):
             self._slots_due_s = running_time_s() + SLOTS_S
             with contextlib.suppress(QueryFailed):
                 self._slot_problem = await self._slots.missing_copies(await self._copies.failover_slots(self._followed))
+        if self._followed is not None and self._stall.is_hopeless(self._copies.silence, running_time_s()):
+            self._fits = False
         return self._fits
 
     # ---------------------------------------------------------------- position
@@ -511,6 +518,8 @@ class Postgresql(ReplicatedType):
             return ReplicaDetails(pending=pending, lags=self._members.lags.of)
         follows = self._stands_by and self._followed is not None and self._fits
         stall = self._stall.reason(self._copies.silence, running_time_s()) if follows else ""
+        if self._copies.progress and not self._stands_by:  # a copy waits for the primary, too
+            stall = self._copies.silence
         fault = self._changes.start_fault
         return ReplicaDetails(pending=pending, stall=stall, progress=self._copies.progress, start_fault=fault)
 
@@ -544,6 +553,8 @@ class Postgresql(ReplicatedType):
         """Kill all processes of the server."""
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
         self._disk_check.stop()
+        if self._end_report is not None:
+            self._end_report.cancel()
         await self._server.kill()
         await self._backups.stop_all()
 
@@ -559,7 +570,17 @@ class Postgresql(ReplicatedType):
     async def is_alive(self) -> bool:
         """Return True if the server accepts new clients, and answers questions. `FullDisk` judges a full disk."""
         if not self._server.running:
+            await self._report_end()
             return False
+        try:
+            await self._check_server()
+        except ResourceFailed:
+            if crash := await find_crash(self._folders.run):  # the server is about to end
+                self.context.report_failure(*crash)
+            raise
+        return True
+
+    async def _check_server(self) -> None:
         if not (await self._folders.look(self._server.settings)).usable:
             raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
         if not await self._server.accepts_clients(THOROUGH_LIMIT_S):
@@ -571,11 +592,15 @@ class Postgresql(ReplicatedType):
         self._disk_check.react(has_successor=bool(counted))
         if await self._disk.check():
             self._disk.react(has_successor=bool(counted))
-        return True
+
+    async def _report_end(self) -> None:
+        kind, why = await find_crash(self._folders.run) or ("general", "")
+        if self._is_primary:
+            self.context.report_failure(kind, why or "PostgreSQL has ended; its messages are in the cluster log")
 
     def _on_end(self) -> None:
         if self._is_primary:
-            self.context.report_failure("general", "PostgreSQL has ended; its messages are in the cluster log")
+            self._end_report = start_task(self._report_end(), "why PostgreSQL has ended")
         else:
             self.context.log("the standby has ended, and will be started again", level="warning")
 

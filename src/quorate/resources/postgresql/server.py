@@ -109,6 +109,11 @@ DROPPED: Final = (
 """Messages of the server that only repeat what the resource does with it, several times a second."""
 START_MESSAGES: Final = f"{SOCKET_FOLDER}/start.log"
 """The file with a copy of the messages of the server until it is ready."""
+CRASH_MESSAGE: Final = f"{SOCKET_FOLDER}/crash.log"
+"""The file with the first message since the start that a signal has killed a process."""
+_CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
+OOM_SCORE_ADJ: Final = -900
+"""Protects the main process, as the units of the distributions do. Its children return to 0 by themselves."""
 
 TELLS_TIMELINE: Final = "replication=database"
 """The kind of session that can tell the timeline of a standby."""
@@ -178,6 +183,7 @@ class Server:
         settings = self.settings
         server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._folder / MAIN}")
         copy = f"0,/ready to accept/w {self._folder / START_MESSAGES}"
+        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._folder / CRASH_MESSAGE}\n}}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._folder), "yes" if standby else "", *filters, str(settings.port))
         own = fixed_values(settings, copies_slots=self.copies_slots)
@@ -185,7 +191,11 @@ class Server:
         fixed = (f"--{name}={value}" for name, value in values.items())
         words = ("/bin/sh", "-c", START, "sh", *arguments, *server, *fixed)
         self._ended.clear()
-        end = await self._call(Program(arguments=words, user=settings.user, uses_cluster=False), CALL_LIMIT_MS)
+        variables = {"PG_OOM_ADJUST_FILE": "/proc/self/oom_score_adj"}
+        program = Program(
+            arguments=words, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
+        )
+        end = await self._call(program, CALL_LIMIT_MS)
         if end.exit_code != 0:
             raise ResourceFailed(f"PostgreSQL was not started: {end.text}")
         assert self._sandbox is not None
@@ -243,6 +253,11 @@ class Server:
         end = await self.run("/usr/bin/tail", "--lines", "100", str(self._folder / START_MESSAGES))
         await self.kill()
         return _reason_in(end.output) or "its messages are in the cluster log"
+
+    async def misses_log(self) -> bool:
+        """Return True if a standby that is not ready asks again and again for WAL that its primary has removed."""
+        end = await self.run("/usr/bin/tail", "--lines", "40", str(self._folder / START_MESSAGES))
+        return end.output.count("has already been removed") >= 10  # some refusals are normal at a new timeline
 
     async def query(self, *statements: str, kind: str = "", limit_s: float = QUERY_LIMIT_S) -> list[Row]:
         """Execute statements, and return the rows of all of them. Raise QueryFailed.

@@ -16,6 +16,7 @@ from typing import ClassVar, Final, NoReturn
 
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
+from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import another_database, nothing_to_take_over
 from quorate.resources.long_steps import wait_with_progress
@@ -24,11 +25,14 @@ from quorate.resources.redis.changeover import Changeover
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import NO_STATE, NoAnswer, Server
 from quorate.resources.redis.state import RedisState
+from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 0.05
+CONNECT_S: Final = 10.0
+"""A replica counts as stalled if it has had no connection to its primary for so long."""
 
 
 class Redis(ReplicatedType):
@@ -51,6 +55,8 @@ class Redis(ReplicatedType):
         """Why the running server does not have the present credentials. Empty if it has them."""
         self._is_primary = self._stands_by = False
         self._followed: Replica | None = None
+        self._connected_s = 0.0
+        """When the standby began to follow its primary, or last had a connection to it."""
         self._stream = ""
         """The replication stream that the standby received at the last check."""
         self._marked = RedisState(data="")
@@ -151,16 +157,37 @@ class Redis(ReplicatedType):
         if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
             await self._keep_other_database()
         await self._send_primary(primary)
-        self._followed = primary
+        self._followed, self._connected_s = primary, running_time_s()
+
+    @override
+    def details(self) -> ReplicaDetails:
+        """Return that a standby does not reach its primary."""
+        primary = self._followed if self._stands_by else None
+        if primary is None or running_time_s() - self._connected_s < CONNECT_S:
+            return ReplicaDetails()
+        place = f"{primary.node} ({primary.address}, port {self._server.settings.tls_port})"
+        return ReplicaDetails(stall=f"it cannot reach the primary on {place}")
 
     async def _send_primary(self, primary: Replica | None) -> None:
         plain = primary is not None and await self._changeover.needs_plain(primary.address)
         with _as_failure():
             await self._server.follow(primary.address if primary is not None else None, plain=plain)
 
+    async def _is_connected(self, state: RedisState | None) -> bool:
+        """Return False if the standby says that it has no connection. During its first copy, it has no `state`."""
+        if state is not None:
+            return state.is_synchronized or state.is_copying
+        try:
+            said = await self._server.send("INFO", "replication")
+        except NoAnswer:
+            return True
+        return "master_link_status:up" in said or "master_sync_in_progress:1" in said
+
     async def _check_access(self, state: RedisState | None) -> None:
         """Renew the credentials, and change over to TLS. If that fails, the replica still reports its position."""
         server, primary = self._server, self._followed
+        if primary is not None and await self._is_connected(state):
+            self._connected_s = running_time_s()
         try:
             await server.renew()
             if self._is_primary:

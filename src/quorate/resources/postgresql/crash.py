@@ -1,0 +1,37 @@
+"""Says why a primary has ended, and if only a query was killed (decision 0285)."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from pathlib import Path
+from typing import Final
+
+from quorate.resources.postgresql.server import CRASH_MESSAGE
+from quorate.sdk.files import SmallFile
+from quorate.sdk.resource_type import Failure, ResourceProblem
+
+_KILLED: Final = re.compile(rb"([a-zA-Z][a-zA-Z ]{0,40}) \(PID [0-9]+\) was terminated by signal ([0-9]+)")
+_SESSIONS: Final = (b"server process", b"client backend")
+"""What PostgreSQL calls the process of a client, before and since version 18."""
+_PARALLEL: Final = b'background worker "parallel worker"'
+_CAUSES: Final = {
+    b"9": "; if the kernel has killed it for lack of memory, dmesg says so",
+    b"11": ", a segmentation fault",
+}
+"""The signals that a query can cause. Signal 6 follows a PANIC, which is mostly a fault of the disk."""
+
+
+async def find_crash(folder: Path) -> tuple[Failure, str] | None:
+    """Return the failure if a signal has killed a process of the server since its start."""
+    with contextlib.suppress(ResourceProblem):
+        return await SmallFile("the log").read(str(folder / CRASH_MESSAGE), 1000, crash_in)
+    return None
+
+
+def crash_in(line: bytes) -> tuple[Failure, str] | None:
+    """Return the failure that a line of the server's log reports."""
+    if (found := _KILLED.search(line.replace(_PARALLEL, _SESSIONS[0]))) is None:
+        return None
+    kind: Failure = "transient" if found[1] in _SESSIONS and found[2] in _CAUSES else "general"
+    return kind, f"PostgreSQL has ended, because its {found[0].decode()}{_CAUSES.get(found[2], '')}"

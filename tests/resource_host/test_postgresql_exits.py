@@ -1,0 +1,151 @@
+"""No replica of PostgreSQL waits for ever without saying so, and a killed query is no failure of the node."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import pytest
+from real_nodes.postgresql_replicas import LIMIT_S, PORT, Replicas, ask, at, change, three_replicas, watch_until
+
+from quorate.resource_host.lifecycle import phases, state_machine
+from quorate.resources.postgresql import lag, server
+from quorate.resources.postgresql.crash import crash_in
+from quorate.resources.postgresql.positions import LogState, read_primary
+from quorate.sdk.memory import MemoryContext
+from quorate.sdk.replicated_type import ReplicaPosition
+from quorate.sdk.resource_type import ResourceFailed
+from quorate.wire.host_channel import FailureKind
+
+SEGMENT = 16 << 20
+
+
+@pytest.fixture
+async def replicas() -> AsyncIterator[Replicas]:
+    async with three_replicas() as opened:
+        yield opened
+
+
+@pytest.mark.root
+async def test_replica_that_has_missed_two_promotions_in_one_wal_file_gets_a_new_copy(replicas: Replicas) -> None:
+    """With an archive, a promotion renames the last file of the former timeline, and no replica can get it any more."""
+    first, second = replicas[1], replicas[2]
+    change(first, settings=["shared_buffers=16MB", "archive_mode=on", "archive_command=/bin/true"])
+    await replicas.start(2)
+    await second.stop_standby()
+    await ask(1, "SET synchronous_commit = local; CREATE TABLE missed ()")
+    for generation in (2, 3):
+        await first.terminate()
+        await replicas.promote(1, generation)
+    await ask(1, "CREATE TABLE late AS SELECT 'arrived'")
+    await second.stand_by(at(1))
+    async with asyncio.timeout(LIMIT_S):
+        while await second.fits():
+            assert "arrived" not in await ask(2, "TABLE late"), "the test must remove a file that is needed"
+            await second.position()
+    await second.rebuild(at(1))
+    await watch_until(second, 2, "TABLE late", "arrived")
+
+
+@pytest.mark.parametrize(
+    ("oldest", "place", "fits"),
+    [
+        ({1: 4, 2: 5, 3: 5}, 4 * SEGMENT, True),
+        ({1: 4, 3: 5}, 4 * SEGMENT, False),
+        ({2: 5, 3: 5}, 5 * SEGMENT + 100, True),
+        ({3: 5}, 5 * SEGMENT + 50, False),
+    ],
+)
+def test_end_of_each_timeline_is_sent_from_the_first_file_of_the_next(
+    oldest: dict[int, int], place: int, *, fits: bool
+) -> None:
+    files = " ".join(f"{timeline:08X}{number:016X}" for timeline, number in oldest.items())
+    history = "1\t0/5000064\tno reason\n2\t0/50000C8\tno reason"
+    primary = read_primary([("data", "00000003", str(6 * SEGMENT), files, str(SEGMENT), history, "")])
+    assert primary is not None
+    assert primary.can_continue(ReplicaPosition("data", (1, place))) == fits
+
+
+def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_answers() -> None:
+    stall = lag.Stall(0.0)
+    stall.note(
+        LogState(data="d", generation=1, is_standby=True, newest=1, on_disk=1, waits=True, receiver="", replay=""), 0.0
+    )
+    assert not stall.is_hopeless("it cannot reach the primary", 1000.0)
+    assert not stall.is_hopeless("", 1001.0)
+    assert stall.is_hopeless("", 1001.0 + lag.GIVE_UP_S)
+
+
+@pytest.mark.root
+async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
+    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await replicas.start(2)
+    await replicas.sealed_positions(2)
+    monkeypatch.setattr(lag, "CONNECT_S", 0.0)
+    await replicas[2].stand_by(at(3))
+    await replicas[2].position()
+    assert f"cannot reach the primary on n3 (127.0.0.3, port {PORT})" in replicas[2].details().stall
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(("victim", "kind"), [("client backend", "transient"), ("checkpointer", "general")])
+async def test_killed_query_is_named_and_does_not_count_against_the_node(
+    replicas: Replicas, victim: str, kind: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(server, "OOM_SCORE_ADJ", 300)  # in a container, root may not be able to lower it
+    await replicas[1].create()
+    await replicas.promote(1, 1)
+    context = replicas[1].context
+    assert isinstance(context, MemoryContext)
+    others = f"SELECT pid FROM pg_stat_activity WHERE backend_type = '{victim}' AND pid <> pg_backend_pid() LIMIT 1"
+    child = (await ask(1, others)).strip()
+    main = (await ask(1, "SELECT pg_read_file('/proc/self/stat')")).split()[3]
+    scores = [int(await ask(1, f"SELECT pg_read_file('/proc/{one}/oom_score_adj')")) for one in ("self", main)]
+    assert scores == [0, 300], "only the main process keeps the value"
+    await ask(1, f"COPY (SELECT) TO PROGRAM 'kill -9 {child}'")  # the sandbox can have its own process ids
+    async with asyncio.timeout(LIMIT_S):
+        while not context.failures:  # noqa: ASYNC110 - the server ends by itself
+            await asyncio.sleep(0.01)
+    assert context.failures[0][0] == kind
+    assert f"(PID {child}) was terminated by signal 9" in context.failures[0][1]
+    await replicas[1].terminate()
+    await replicas.promote(1, 1)
+
+
+@pytest.mark.root
+async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it_whole(replicas: Replicas) -> None:
+    second = replicas[2]
+    await replicas.start(2)
+    await second.terminate()
+    await ask(1, "SELECT pg_switch_wal(); CHECKPOINT")
+    for file in sorted((replicas.folder / "n1/pg_wal").glob("0" * 7 + "?" * 17))[:-1]:
+        file.unlink()
+    for file in (replicas.folder / "n2/pg_wal").glob("0*"):
+        file.unlink()
+    await second._server.start(standby=True)
+    async with asyncio.timeout(LIMIT_S):
+        with pytest.raises(ResourceFailed, match="has removed WAL"):
+            await second._become_whole(at(1))
+    await second.terminate()
+
+
+@pytest.mark.parametrize(
+    ("process", "number", "kind"),
+    [
+        ("client backend", 11, "transient"),
+        ('background worker "parallel worker"', 9, "transient"),
+        ("server process", 6, "general"),
+    ],
+)
+def test_only_signals_that_a_query_can_cause_are_transient(process: str, number: int, kind: str) -> None:
+    found = crash_in(f"12:00 UTC [1] LOG:  {process} (PID 7) was terminated by signal {number}: Killed".encode())
+    assert found is not None
+    assert found[0] == kind
+
+
+@pytest.mark.parametrize(("online_s", "kind"), [(1.0, FailureKind.GENERAL), (6.0, FailureKind.TRANSIENT)])
+def test_crash_right_after_the_start_counts(online_s: float, kind: FailureKind) -> None:
+    online = phases.HostedResource(phases.Intervals(5.0, 60.0, 180.0), since_s=0.0, phase=phases.Phase.ONLINE)
+    ending, _ = state_machine.step(online, phases.FailureReported(FailureKind.TRANSIENT, "killed"), online_s)
+    assert ending.outcome.failure is kind
