@@ -254,3 +254,16 @@ async def test_primary_gives_up_a_disk_that_hangs_only_if_the_standby_has_every_
     await first.terminate()
     assert await first.position() is None
     assert await second.position() is not None
+
+
+def test_device_whose_disk_hangs_has_ended_only_if_the_disk_is_noted_as_failed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """DRBD stays in the state Failed for as long as a request hangs."""
+    monkeypatch.setattr(drbd, "MARKS", tmp_path)
+    monkeypatch.setattr(drbd, "STATES", tmp_path / "states")
+    drbd.STATES.write_text(STATES.replace("Diskless", "Failed"))
+    assert not drbd.is_ended(10)
+    drbd.marks_of(10).mkdir()
+    (drbd.marks_of(10) / drbd.FAILED).touch()
+    assert drbd.is_ended(10)

@@ -73,7 +73,7 @@ def end_now(minor: int) -> None:
             _wait_until_idle(minor)
         problem = "it still has its disk"
     else:
-        problem = _refusal("down", name)
+        problem = "its disk hangs" if drbd.is_given_up(minor, status) else _refusal("down", name)  # that would wait
     if not drbd.is_ended(minor):
         raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be ended: {problem}")
 

@@ -30,6 +30,8 @@ _WITHOUT_PEER: Final = frozenset(
         *("TearDown", "WFConnection", "WFReportParams"),
     }
 )
+FAILED: Final = "failed"
+"""The mark of a disk that has failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -97,7 +99,17 @@ def read_status(minor: int) -> Status | None:
 def is_ended(minor: int) -> bool:
     """Return True if a device can neither write nor make a write wait, because it is down or has no disk or peer."""
     status = read_status(minor)
-    return status is None or (status.is_silent and status.disk == "Diskless" and not status.is_frozen)
+    if status is None:
+        return True
+    return status.is_silent and not status.is_frozen and (status.disk == "Diskless" or is_given_up(minor, status))
+
+
+def is_given_up(minor: int, status: Status) -> bool:
+    """Return True if DRBD keeps a disk only because requests hang there, and the disk is noted as failed.
+
+    Those requests can change only this disk, and its data are never used again.
+    """
+    return status.disk == "Failed" and (marks_of(minor) / FAILED).exists()
 
 
 def is_ended_device(number: int) -> bool:

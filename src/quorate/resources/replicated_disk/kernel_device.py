@@ -38,7 +38,7 @@ PROGRAM_LIMIT_S: Final = 60.0
 LONG_LIMIT_S: Final = 3600.0
 """Seconds for work whose time grows with the size of the disk."""
 HANDLER_SETTING: Final = Path("/sys/module/drbd/parameters/usermode_helper")
-FAILED, NOTE = "failed", "note"
+FAILED, NOTE = drbd.FAILED, "note"
 """After an error of the disk, the handler makes the first mark, and empties the file to which the second leads."""
 DISK: Final = ("--fencing=resource-and-stonith", "--on-io-error=call-local-io-error", "--c-fill-target=1M")
 
@@ -190,7 +190,9 @@ class KernelDevice(Device):
         """Remove what is left of this resource's device, for example because it was ended while it was in use."""
         if self._is_own():
             await self.end()
-            if drbd.read_status(self._settings.minor) is not None:
+            if (left := drbd.read_status(self._settings.minor)) is not None:
+                if drbd.is_given_up(self._settings.minor, left):
+                    raise ResourceFailed(f"{self._settings.device} still hangs; drain this node, and reboot it")
                 raise ResourceFailed(f"{device_of(self._minor)} is still in use; unmount it, and end its users")
 
     def _is_own(self) -> bool:
