@@ -56,6 +56,7 @@ from quorate.core.explain.replicas import (
     stalled_replicas,
 )
 from quorate.core.forecast.no_failover_target import find_groups_without_target
+from quorate.core.local_alerts import filter_problems
 from quorate.core.member_timings import can_spare, outdated_members
 from quorate.core.membership.admission_rules import is_needed
 from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
@@ -72,7 +73,13 @@ from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_status, storage_objection, storage_problem, voter_name
 from quorate.core.reasons import node_name
-from quorate.core.timing_advice import lease_advice, slowest_timings, takeover_bound_s
+from quorate.core.timing_advice import (
+    lease_advice,
+    lease_choices,
+    open_lease_question,
+    slowest_timings,
+    takeover_bound_s,
+)
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, Severity, error, warning
@@ -117,6 +124,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         cannot_suspend={
             node_name(view, node): why for node in sorted(view.nodes) if (why := software_of(view, node).cannot_suspend)
         },
+        lease_choices=lease_choices(view),
         advice=tuple(lease_advice(view, timings, context.wall_time_s())),
     )
 
@@ -181,6 +189,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())
     found += path_problems(view)
+    found += open_lease_question(view)
     found += _network_problems(view)
     for key, why in sorted((view.damaged | view.authority.damaged).items()):
         found.append(error("record_damaged", where=key, record=key, why=why))
@@ -190,6 +199,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += stop_problems(view)
     found += version_problems(view)
     found += failing_checks(view)
+    found += filter_problems(view)
     outages = outage_problems(view, groups, context.wall_time_s())
     found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())

@@ -327,6 +327,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """The reason why the resource must not be brought online, taken offline or moved. Empty if it is not locked."""
     network_failure: bool = False
     """True if the resource failed because its network failed."""
+    transient_failure: bool = False
+    """True if a client has made the resource fail. Its restart does not count."""
     found: str = ""
     """Parts of the resource that already ran before the cluster brought it online, so that the cluster did not start
     them."""
@@ -336,6 +338,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """The result of the additional health check; None without a check, and before its first try has ended."""
     waits_for_network: bool = False
     """True while an address of the resource is missing, and is expected back (decision 0217)."""
+    disk_hangs: bool = False
+    """True if the resource cannot stop, because its disk hangs."""
     waiting_properties: tuple[str, ...] = ()
     """The changed properties that the resource, which is online, uses only after its next start."""
 
@@ -364,6 +368,8 @@ class ResourceFact(Value, frozen=True, kw_only=True):
     """The wall time of the last change of state, by the owner's clock. 0.0 means unknown."""
     is_spare: bool = False
     """True if the resource cannot run on this node, and the group uses an alternative. The group counts as online."""
+    withdrawn: Reason | None = None
+    """Why a copy keeps this resource offline, so that other copies get the traffic."""
     last_failure: str = ""
     failed_at_s: float = 0.0
     fail_request: str = ""
@@ -393,6 +399,11 @@ class ResourceFact(Value, frozen=True, kw_only=True):
         """True if the resource has started, but does not work yet: its proven health check has not passed since."""
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
+
+    @property
+    def awaits_node_check(self) -> bool:
+        """True if the resource is withdrawn until its node passes a check."""
+        return self.withdrawn is not None and self.withdrawn.code != "server_not_ready"
 
     @property
     def working_state(self) -> ResourceState:

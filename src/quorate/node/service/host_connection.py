@@ -304,10 +304,12 @@ def flags_of(state: channel.State) -> ResourceFlags:
         embedded=embedded,
         locked=state.locked,
         network_failure=network,
+        transient_failure=state.failure is channel.FailureKind.TRANSIENT,
         found=state.found,
         maintained=state.maintained,
         check=state.check,
         waits_for_network=state.waits_for_network,
+        disk_hangs=state.disk_hangs,
         waiting_properties=state.waiting_properties,
     )
 
