@@ -10,12 +10,24 @@ from in_memory.small_views import Cluster
 from quorate.core.failover.hanging_disk import may_reset_for
 from quorate.model import keys
 from quorate.model.membership import WatchdogFact
+from quorate.model.resources.workload import GroupFact, ResourceFact, ResourceFlags
+
+
+def hang_on_node_2(made: Cluster) -> None:
+    made.group("other")
+    made.assigned(2, "other")
+    now = made.view.assignments["other"].record
+    hanging = {"data": ResourceFact(state="unable_to_stop", flags=ResourceFlags(disk_hangs=True))}
+    fact = GroupFact(group="other", incarnation=now.incarnation, number=now.number, resources=hanging)
+    made.put(keys.fact_group(2, "other"), fact)
+
 
 OBSTACLES: dict[str, Callable[[Cluster], object]] = {
     "no watchdog": lambda made: made.member(3, incarnation_id="b"),
     "no majority without it": lambda made: made.member(1, up=False),
     "no other owner": lambda made: made.resource("server", possible_owners=(3,)),
     "the other owner is paused": lambda made: made.node(2, paused=True),
+    "the whole array hangs": hang_on_node_2,
     "stopped": lambda made: made.group(online=False),
 }
 

@@ -99,3 +99,12 @@ def test_transient_failures_use_up_no_restart_unless_restarts_are_forbidden() ->
         counts = came_online(started(counts, now))
     rules = spec(restart_threshold=0)
     assert gives_up(update_counts(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed")
+
+
+def test_group_leaves_a_node_on_which_transient_failures_never_end() -> None:
+    counts = Counts()
+    for now in range(0, 230, 10):
+        counts = came_online(
+            started(update_counts(counts, spec(), "failed", now, paused=False, is_transient=True), now)
+        )
+    assert gives_up(update_counts(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed")

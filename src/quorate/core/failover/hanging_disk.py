@@ -5,12 +5,17 @@ The writes that wait in its kernel can still reach the disk. So the group can st
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import in_maintenance
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.model.resources.workload import wants_online
+
+REPORTS_S: Final = 15.0
+"""Seconds between a node's report of a hanging disk and its reset. If the array hangs, other nodes report meanwhile."""
 
 
 def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bool:
@@ -23,4 +28,12 @@ def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bo
         and any(not view.node_intent(other).paused for other in able)
         and has_automatic_proof(view, node, required_level(view, group))
         and keeps_quorum_without(view, (node,))
+        and not _hangs_elsewhere(view, node)
     )
+
+
+def _hangs_elsewhere(view: ClusterView, node: int) -> bool:
+    """Return True if a disk also hangs on another node. No reset helps then, and several would cost the majority."""
+    others = (known.record for known in view.assignments.values() if known.record.owner != node)
+    facts = (view.fact(now) for now in others if view.owner_is_up(now))
+    return any(one.flags.disk_hangs for fact in facts if fact is not None for one in fact.resources.values())

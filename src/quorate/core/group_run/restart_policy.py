@@ -32,6 +32,9 @@ FIRST_RETRY_S: Final = 30.0
 """The pause before the first late retry."""
 RECOVERED_S: Final = 600.0
 """If a resource works for this long after a late retry, the pauses between late retries begin anew."""
+MAX_TRANSIENT: Final = 20
+TRANSIENT_PERIOD_S: Final = 900.0
+"""Further transient failures within this time count like others, because the node may be their cause."""
 RESTARTS_KEPT: Final = 10_000
 """The largest number of restarts that are remembered. A restart threshold above this number is never reached."""
 
@@ -48,6 +51,8 @@ class Counts(LocalValue):
     """The number of late retries. A start that succeeds does not reset it, because the resource may fail again soon."""
     started_at: float = 0.0
     """When the owner last ordered a restart or a late retry."""
+    transient: tuple[float, ...] = ()
+    """When the resource was restarted after the last transient failures."""
 
 
 def update_counts(
@@ -72,7 +77,9 @@ def update_counts(
     if counts.no_restart_reason:
         return _decide_late_retry(counts, spec, now, paused=paused)
     if is_transient and spec.restart_action and spec.restart_threshold and not paused:
-        return replace(counts, restart_at=now + restart_delay_s(spec, 0))
+        recent = tuple(at for at in counts.transient if now - at < TRANSIENT_PERIOD_S)
+        if len(recent) < MAX_TRANSIENT:
+            return replace(counts, restart_at=now + restart_delay_s(spec, 0), transient=(*recent, now))
     return _after_new_failure(counts, spec, now, paused=paused)
 
 
@@ -135,7 +142,9 @@ def without_time(counts: Counts, waited_s: float, now: float) -> Counts:
 
 def came_online(counts: Counts) -> Counts:
     """Return the counts after the resource came online. Former restarts still count within the restart period."""
-    return Counts(restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at)
+    return Counts(
+        restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at, transient=counts.transient
+    )
 
 
 def gives_up(counts: Counts, spec: ResourceSpec, failure: Failure) -> bool:

@@ -42,6 +42,8 @@ class GroupRun:
     def __init__(self, group: str) -> None:
         self.group = group
         self.resources: dict[str, ResourceRun] = {}
+        self.reset_due_at: float | None = None
+        """When a disk of the group has hung for long enough to reset the node; None if no disk hangs."""
         self._number = 0
         self._incarnation = ""
         self._cleared = 0

@@ -13,7 +13,7 @@ from quorate.core.authority.authority_view import Known
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
-from quorate.core.failover.hanging_disk import may_reset_for
+from quorate.core.failover.hanging_disk import REPORTS_S, may_reset_for
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.group_run import GroupRun
 from quorate.core.group_run.durations import last_durations
@@ -181,11 +181,7 @@ class GroupOwner:
                 self.due[group] = min(again, self.due.get(group, again))
         if due is not None:
             self.due[group] = min(due, self.due.get(group, due))
-        stuck = run.resource_that_needs_fencing(members)
-        if (hanging := run.resource_with_hanging_disk(members)) and may_reset_for(
-            self._view, self.node, group, order.wall_s
-        ):
-            stuck = hanging
+        stuck = run.resource_that_needs_fencing(members) or self._needs_reset(run, now, order.wall_s)
         if stuck:
             self.stuck_groups[group] = stuck
         else:
@@ -208,6 +204,19 @@ class GroupOwner:
             self._transient_until.pop(group, None)
         needed = [NeedHost(host) for host in sorted(set(missing.values()))]
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled(group, run)]
+
+    def _needs_reset(self, run: GroupRun, now: float, wall_s: float) -> str:
+        """Return the resource whose hanging disk is a reason to reset this node now, or an empty string."""
+        group = run.group
+        if not (hanging := run.resource_with_hanging_disk(self._view.resources_of.get(group, {}))):
+            run.reset_due_at = None
+            return ""
+        if run.reset_due_at is None or not may_reset_for(self._view, self.node, group, wall_s):
+            run.reset_due_at = now + REPORTS_S
+        if now >= run.reset_due_at:
+            return hanging
+        self.due[group] = min(run.reset_due_at, self.due.get(group, run.reset_due_at))
+        return ""
 
     def _may_begin(self, run: GroupRun, assignment: Assignment, order: StartOrder, now: float) -> bool:
         """Return True if the group may start now, because it does not have to wait for other groups.
