@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.schema.objects import ClusterStatus
 
-ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920)
+ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174)
 NEW_SEEDS, BATCHES = 2000, 20
 
 

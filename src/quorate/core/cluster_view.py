@@ -156,6 +156,8 @@ class ClusterView:
         """The suspended nodes, and the other nodes that have no lease although their records say up."""
         self.silent_nodes: frozenset[int] = frozenset()
         """The other nodes that are recorded as up, and are not heard in this incarnation. No proof depends on them."""
+        self.stalled_services: tuple[int, ...] = ()
+        """The other nodes whose heartbeats say that their service has made no progress for a long time."""
         self.ending_nodes: frozenset[int] = frozenset()
         """The nodes that have lost their lease, and do not finish ending their resources."""
         self.damaged: dict[str, str] = {}

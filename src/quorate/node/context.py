@@ -81,8 +81,6 @@ class NodeContext:
         """The latest report of the sentinel. None if the sentinel has not reported yet."""
         self.processes: dict[str, int] = {}
         """The ids of this node's processes by name, as the sentinel last reported them. Empty before its report."""
-        self.stalled_services: tuple[int, ...] = ()
-        """The nodes whose heartbeats arrive, but say that their services make no progress."""
         self.replica_updated_at = 0.0
         """The time when the database last reported a change, in seconds since boot. 0 if it was not read yet."""
         self.store_members: tuple[Member, ...] = ()

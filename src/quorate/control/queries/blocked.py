@@ -107,6 +107,12 @@ def ending_problems(view: ClusterView) -> list[Problem]:
     return [error("node_cannot_stop_resources", where=f"node.{name}", node=name) for name in names]
 
 
+def stalled_problems(view: ClusterView) -> list[Problem]:
+    """Return a problem for each node that keeps its lease, while nothing restarts or reports its resources."""
+    names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.stalled_services)))
+    return [error("node_daemon_stalled", where=f"node.{name}", node=name) for name in names]
+
+
 def stop_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each resource that should have stopped but still runs."""
     return [

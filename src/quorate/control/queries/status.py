@@ -22,6 +22,7 @@ from quorate.control.queries.blocked import (
     fence_problems,
     leftover_problems,
     proof_problems,
+    stalled_problems,
     stop_problems,
 )
 from quorate.control.queries.failures import failure_problems, outage_problems
@@ -152,7 +153,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context)
     found += expulsion_limit_problems(context)
-    found += ending_problems(view)
+    found += ending_problems(view) + stalled_problems(view)
     found += leftover_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility(view, node, view.authority.joins[node].record.software)

@@ -339,6 +339,12 @@ PROBLEMS: Final[Messages] = {
         remedy="see what helps to stop the resource: quorate explain group {group!q}. Or reboot {node!n}: "
         "systemctl reboot",
     ),
+    "node_daemon_stalled": Message(
+        "the service process of {node!n} does not work, so the states of its groups may be outdated",
+        cause="The node keeps its lease, and its resources keep running. But a resource that fails there is neither "
+        "reported nor restarted.",
+        remedy="see /var/log/quorate/service.log there, or reboot {node!n}: systemctl reboot",
+    ),
     "node_cannot_stop_resources": Message(
         "{node!n} has lost its lease, and one of its resources does not stop, so it cannot join again",
         cause="The `stop` of an OCF agent or unit fails, or the kernel cannot kill a process. The node keeps trying. "

@@ -100,7 +100,7 @@ class SentinelMessages(LocalValue):
                     self.member_health.process(running.get("etcd", 0))
                     self.hosts.running(running)
                 case channel.Paths(paths=paths, duplicate_nodes=duplicate_nodes):
-                    self.context.stalled_services = message.stalled_services
+                    self.context.view.stalled_services = message.stalled_services
                     if has_healed(self.decisions.paths, paths):
                         self.hosts.announce_addresses()
                     self.decisions.paths_measured(paths, duplicate_nodes)

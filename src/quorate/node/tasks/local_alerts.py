@@ -78,7 +78,7 @@ class LocalAlertTask:
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
         may_send = now_s - self._started_s >= START_HOLD_S and (
-            context.leads() or is_sender(context.node, context.heard(), context.stalled_services)
+            context.leads() or is_sender(context.node, context.heard(), context.view.stalled_services)
         )
         if trouble := self._trouble():
             self._state = self._state.in_trouble(now_s, partial(self._alert, trouble, now_s), may_send=may_send)

@@ -103,7 +103,8 @@ class RecoveryChecker:
         is_lost = not owner.powered or bool(owner.host.leftovers)
         return (
             group in owner.host.leftovers
-            or (is_lost and (lacks_proof or self._is_at_expulsion_limit()))
+            or (is_lost and lacks_proof)
+            or ((is_lost or not site.checker.acting) and self._is_at_expulsion_limit())
             or (spec.failover_threshold == 0 and group in owner.host.broken_groups)
             or (spec.priority == 0 and known.record.phase == "hold")
         )
