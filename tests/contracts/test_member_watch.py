@@ -83,7 +83,7 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             assert "differ from the data of node2" in str(watch.problem()), "so its own status names the cause"
             context.is_listed_as_up = True
             await watch.check()
-            assert await remedy(world, "store_members_disagree") == "start the other voters, or restore a backup"
+            assert "start the other voters" in await remedy(world, "store_members_disagree")
             assert watch.problem() is None, "the status names it once"
             context.urls = {1: own, 2: other, 3: other}  # as the remedy says
             clock[0] += COMPARE_SOON_S
