@@ -5,7 +5,10 @@ from __future__ import annotations
 import os
 import pwd
 import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.request import getproxies
 
 import pytest
 from in_memory.node_in_memory import faces_world
@@ -16,7 +19,8 @@ from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.proxy import URL_VARIABLE, Proxy
+from quorate.runtime.process_setup import NICE, can_raise_priority, raise_priority, use_for_object_stores
+from quorate.runtime.proxy import STANDARD_VARIABLES, URL_VARIABLE, Proxy
 from quorate.runtime.threads import in_thread
 
 PROXY = Proxy("http://proxy.invalid:3128", "Example.org, 10.0.0.0/8")
@@ -100,3 +104,24 @@ async def test_support_data_lack_the_password_of_the_proxy(tmp_path: Path) -> No
 def test_user_cannot_run_a_file_that_only_root_may_run(tmp_path: Path) -> None:
     (program := Path(shutil.copy("/bin/true", tmp_path))).chmod(0o700)
     assert ChildProgram((str(program),), limit_s=60, user=pwd.getpwnam("nobody")).run_blocking().status == 126
+
+
+def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:
+    with ThreadPoolExecutor(1) as thread:  # the check changes the nice value of its thread
+        is_allowed = thread.submit(can_raise_priority).result()
+    own = os.getpriority(os.PRIO_PROCESS, 0)
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as child:
+        raise_priority(child.pid)
+        assert os.getpriority(os.PRIO_PROCESS, child.pid) == (NICE if is_allowed else own)
+    raise_priority(child.pid)  # a service that has crashed at once must not end the sentinel
+    assert os.getpriority(os.PRIO_PROCESS, 0) == own
+
+
+def test_a_command_reaches_object_stores_through_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in STANDARD_VARIABLES:
+        monkeypatch.setenv(name, "http://shell.example:1")
+    use_for_object_stores(Proxy())
+    assert getproxies()["https"] == "http://shell.example:1"
+    use_for_object_stores(Proxy("http://node.example:2"))
+    assert getproxies()["https"] == "http://node.example:2"
+    assert "169.254.169.254" in getproxies()["no"]

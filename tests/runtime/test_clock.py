@@ -1,0 +1,20 @@
+"""Timeouts of resources do not run while their host is frozen."""
+
+from __future__ import annotations
+
+from quorate.runtime.clock import count_pauses, running_time_s
+
+
+def test_a_freeze_between_two_readings_is_not_running_time() -> None:
+    frozen_s = 0.0
+
+    def read_after_freeze() -> float:
+        nonlocal frozen_s
+        frozen_s = 30.0
+        return 100.0
+
+    count_pauses(lambda: frozen_s)
+    try:
+        assert running_time_s(read_after_freeze) == 70.0
+    finally:
+        count_pauses(lambda: 0.0)
