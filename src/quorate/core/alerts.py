@@ -168,7 +168,7 @@ def wants(receiver: AlertReceiver, alert: Alert) -> bool:
 
 
 def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) -> bool:
-    """Return True if the receiver takes this kind and severity. A monitor would take any alert for a heartbeat."""
+    """Return True if the receiver gets this kind and severity. A monitor would count an alert as a heartbeat."""
     is_severe = severity == "error" or receiver.severity == "warning"
     return is_severe and (not receiver.kinds or kind in receiver.kinds) and not receiver.alive_every_s
 

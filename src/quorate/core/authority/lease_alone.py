@@ -36,7 +36,7 @@ class LeaseAlone:
         return usual
 
     def _stays_alone(self, context: StepContext) -> bool:
-        """A node that is heard gets time to join. Otherwise each start of a cluster would slow its takeovers."""
+        """Give a node that sends heartbeats time to join. Otherwise each cluster would start with the longer lease."""
         if len(context.view.up()) > 1:
             self._alone_since = None
             return False
