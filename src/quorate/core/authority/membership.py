@@ -37,7 +37,7 @@ from quorate.core.authority.step_context import (
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
-from quorate.model.membership import JoinRequest, MemberRecord
+from quorate.model.membership import JoinRequest, MemberRecord, Proof
 from quorate.model.records import Absent, Put, Unchanged
 from quorate.model.versions import OWN_SOFTWARE
 
@@ -255,9 +255,11 @@ class Membership:
         replaced = me is not None and me.record.incarnation == self.incarnation and me.record.state == "down"
         suspicion = me.record.suspicion if me is not None and self.is_up(view) else None
         must_leave = suspicion is not None and suspicion.must_leave
+        if me is not None and self.is_up(view) and self._keeps_others_from_forming(context, me):
+            self._write_own_end(context, me, "lease_over")
         if self.leaving or must_leave or (self.gives_up and self.is_up(view)):
             if ended and self.is_up(view) and me is not None:
-                self._write_own_end(context, me)
+                self._write_own_end(context, me, "released" if self.leaving else "ended")
             elif ended and self.leaving:
                 self.left = True
             return
@@ -266,6 +268,19 @@ class Membership:
             self._begin_incarnation(context)
         if not self.is_up(view) and not replaced and self.compatible and view.is_listed(self.node):
             self._ask_to_join(context)  # an evicted node neither asks to be admitted nor forms
+
+    def _keeps_others_from_forming(self, context: StepContext, me: Known[MemberRecord]) -> bool:
+        """Return True if this node must declare itself down, because it is ending and no coordinator does (rule 13).
+
+        It waits as long as another node would, counted from the real end of its lease.
+        """
+        view, report = context.view, context.report
+        if not report.is_ending or report.incarnation != self.incarnation or view.expulsions_left == 0:
+            return False
+        heard = [one for one in report.heard if not one.silent]
+        joining = {one.peer.node for one in heard} & view.joins.keys() - view.up().keys()
+        has_waited = report.now >= report.lease_until + context.wait_s(me.record)
+        return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
         """Return when the lease of the ended incarnation was over, or when this service began, as wall time."""
@@ -282,24 +297,25 @@ class Membership:
         self._duties.handover.resigned_epoch = 0
         self._incarnation_began_at = context.now
 
-    def _write_own_end(self, context: StepContext, me: Known[MemberRecord]) -> None:
+    def _write_own_end(self, context: StepContext, me: Known[MemberRecord], end: Proof) -> None:
         down = MemberRecord(
             node=self.node,
             state="down",
             incarnation=self.incarnation,
-            proof="released" if self.leaving else "ended",
+            proof=end,
             boot_id=self.boot_id,
             at_s=context.wall_s,
             stopped_at_s=self._lease_end(context),
         )
-        if context.commit(
-            purposes.WriteOwnEnd(), (Unchanged(keys.member(self.node), me.revision),), (put_member(down),)
-        ):
-            context.note(
-                10 if self.leaving or self.gives_up else 3,
-                "released" if self.leaving else "given up" if self.gives_up else "order obeyed",
-                self.node,
-            )
+        guards = (Unchanged(keys.member(self.node), me.revision),)
+        if not context.commit(purposes.WriteOwnEnd(), guards, (put_member(down),)):
+            return
+        if end == "lease_over":
+            context.note(13, "declares itself down", self.node)
+        elif self.leaving or self.gives_up:
+            context.note(10, "released" if self.leaving else "given up", self.node)
+        else:
+            context.note(3, "order obeyed", self.node)
 
     def _ask_to_join(self, context: StepContext) -> None:
         """Ask to be admitted, and form the cluster if this node is allowed to (rules 11 and 13)."""

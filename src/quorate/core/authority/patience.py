@@ -43,7 +43,8 @@ class Patience:
         """When the pause for each peer ends. The entry stays until the peer works again, so it gets only one pause."""
         self._suspended_since: dict[Peer, float] = {}
         self._revoked_since: dict[Peer, float] = {}
-        self._seen_up: set[Peer] = set()
+        self._seen_up: set[Peer] | None = None
+        """The peers that were heard as up, or were admitted before this service started."""
 
     def silent(self, context: StepContext) -> frozenset[Peer]:
         """Return the watched peers that count as silent now. Call this function in every step."""
@@ -75,7 +76,8 @@ class Patience:
         """
         recorded = {peer_of(known.record) for known in context.view.up().values()}
         heard = [one for one in context.report.heard if one.peer in recorded and not one.silent]
-        self._seen_up = (self._seen_up & recorded) | {one.peer for one in heard if one.up}
+        before = recorded if self._seen_up is None else self._seen_up & recorded
+        self._seen_up = before | {one.peer for one in heard if one.up}
         self._revoked_since = {one.peer: self._revoked_since.get(one.peer, context.now) for one in heard if not one.up}
         for peer, since in self._revoked_since.items():
             wait_s = SUSPENDED_SUSPICIONS * context.suspicion_s(peer.node)

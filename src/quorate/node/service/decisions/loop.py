@@ -366,7 +366,7 @@ class ServiceDecisions:
             and self.hosts_ready
             and (self._paths_reported or now < self._paths_due_at)
             and not (self._outputs or self._requests or self._group_owner.has_facts or view.touched or view.touched_all)
-            and not (report.silent or self.membership.leaving or self.membership.gives_up)
+            and not (report.silent or report.is_ending or self.membership.leaving or self.membership.gives_up)
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
             and all(map(self._is_calm, {*authority.listed, *authority.members, *authority.joins}))
