@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from in_soak import SEED
 from simulator.faults import inject
+from simulator.gateway import Gateway
 from simulator.options import Fault, Options
 from simulator.recovery.checker import RecoveryChecker
 from simulator.recovery.episodes import run_episodes
@@ -17,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.schema.objects import ClusterStatus
 
-ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174)
+ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174, 695917909, 695919659)
 NEW_SEEDS, BATCHES = 2000, 20
 
 
@@ -45,6 +46,14 @@ def running(**options: object) -> Site:
     site.wait(4.0)
     assert site.whole()
     return site
+
+
+def set_group(site: Site, group: str, **properties: object) -> None:
+    site.put(keys.SPEC_GROUP + group, replace(site.records().groups[group].record, **properties))
+
+
+def owners(site: Site) -> set[int]:
+    return {number for number, node in site.nodes.items() if node.host.running_groups()}
 
 
 def status(site: Site, node: int) -> ClusterStatus:
@@ -95,8 +104,7 @@ def test_group_that_requires_a_proof_is_not_given_to_a_node_that_has_not_returne
     others = [number for number in site.nodes if number != absent]
     groups = {group for number in others for group in site.nodes[number].host.running_groups()}
     for group in sorted(groups):
-        spec = site.records().groups[group].record
-        site.put(keys.SPEC_GROUP + group, replace(spec, preferred_owners=(absent,), auto_failback_type=0))
+        set_group(site, group, preferred_owners=(absent,), auto_failback_type=0)
     for node in site.nodes.values():
         node.power_off()
     for number in others:
@@ -114,3 +122,52 @@ def test_status_names_the_reboot_of_an_owner_that_keeps_its_lease_and_starts_not
     site.skip(40.0)
     (error,) = (one for one in status(site, 1).problems if one.code == "group_not_online")
     assert f"reboot node{deaf}: systemctl reboot" in error.remedy
+
+
+@pytest.mark.parametrize("others", ["returns off", "off returns", "reboots off", "returns reboots"])
+@pytest.mark.parametrize("coordinates", [True, False], ids=["coordinator", "follower"])
+def test_node_that_cannot_stop_a_group_keeps_nobody_from_forming_the_cluster(coordinates: bool, others: str) -> None:
+    """A node that `returns` is recorded as down, so it needs a coordinator or the right to form the cluster."""
+    site = running(groups=3)
+    stuck = next(node for number, node in site.nodes.items() if (number in site.checker.acting) == coordinates)
+    roles = dict(zip(others.split(), (node for node in site.nodes.values() if node is not stuck), strict=True))
+    set_group(site, "g1", required_proof="watchdog", preferred_owners=(stuck.number,))
+    if "returns" in roles:
+        site.shut_down(roles["returns"].number)
+    site.wait(1.0)
+    stuck.host.never_stop("g1")
+    assert stuck.host.leftovers
+    for node in roles.values():
+        node.power_off()
+    site.wait(4.0)
+    for role in sorted(roles.keys() - {"off"}):
+        roles[role].power_on()
+    RecoveryChecker(site).demand_service()
+
+
+def bound_together() -> Site:
+    """Return a cluster with three groups on node 1, which must share a node. One of them cannot run on node 2."""
+    site = running(groups=3)
+    site.put(keys.SPEC_RESOURCE + "g3a", replace(site.records().resources["g3a"].record, possible_owners=(1, 3)))
+    for group in site.records().groups:
+        set_group(site, group, preferred_owners=(1,), auto_failback_type=1)
+    site.wait(2.0)
+    for group, names in {"g1": ("a",), "g2": ("a", "b"), "g3": ("b",)}.items():
+        set_group(site, group, affinity_class_names=names, affinity_enforced=True)
+    assert owners(site) == {1}
+    return site
+
+
+def test_groups_that_must_share_a_node_leave_it_together_if_one_of_them_fails_there() -> None:
+    site = bound_together()
+    site.nodes[1].host.set_broken("g1", is_broken=True)
+    RecoveryChecker(site).demand_service()
+    assert owners(site) == {3}
+
+
+def test_groups_that_must_share_a_node_leave_it_together_if_its_check_fails() -> None:
+    site = bound_together()
+    Gateway(site).lose(1, site.now + 2.0)
+    site.wait(7.0)
+    assert owners(site) == {3}
+    assert not site.offline_groups()

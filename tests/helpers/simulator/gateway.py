@@ -8,7 +8,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.checks import CheckSpec
 from quorate.model.records import Put
 from quorate.model.resources.workload import Assignment, GroupSpec
-from simulator.world import World
+from simulator.cluster import SimCluster
 
 CHECK = CheckSpec(name="gateway", interval_ms=1000, timeout_ms=1000, failures=2, recovery_ms=4000)
 ANSWER_S = 0.005
@@ -19,7 +19,7 @@ LOOK_S = 0.02
 class Gateway:
     """Gives all groups of a cluster the check, and lets every node run it. No node may restart."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: SimCluster) -> None:
         self.lost: set[int] = set()
         self._world = world
         groups = [decode(item.value, GroupSpec) for item in world.engine.read(prefixes=[keys.SPEC_GROUP]).items]

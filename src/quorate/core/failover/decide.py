@@ -10,6 +10,7 @@ coordinator can do nothing for a group, the result says what the group waits for
 from __future__ import annotations
 
 import math
+from functools import partial
 
 from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
@@ -17,6 +18,7 @@ from quorate.core.copies import is_copy
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import go_to_adopted_data
+from quorate.core.failover.companions import with_companions
 from quorate.core.failover.copies import decide_copies, follow_copies
 from quorate.core.failover.decision import (
     NO_CHANGE,
@@ -96,7 +98,8 @@ def _decide_placed_group(
         if (found := leave(placement_state, group, now, decision_time)) is not None:
             return found
     if (why := reason_to_leave(fact, view.intent(group.id))) is not None:
-        return _fail_over(placement_state, group, now, why, decision_time)
+        fail_over = partial(_fail_over, placement_state, now, why, decision_time)
+        return with_companions(placement_state, group, now, decision_time, fail_over, is_down=True) or NO_CHANGE
     may_follow = group.needs_copy_of and _locked(view, group, fact) is None
     if may_follow and (found := follow_copies(placement_state, group, now, decision_time)) is not None:
         return found
@@ -242,7 +245,12 @@ def _asked_to_leave(
 
 
 def _fail_over(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, why: Reason, decision_time: DecisionTime
+    placement_state: PlacementState,
+    now: Assignment,
+    why: Reason,
+    decision_time: DecisionTime,
+    group: GroupSpec,
+    closed: frozenset[int],
 ) -> DecisionResult:
     """Decide about a group whose resource has failed for good (behaviours 03 §8.4).
 
@@ -257,12 +265,12 @@ def _fail_over(
     # Nodes on which the group has already failed within the failover period are tried last, in the order of these
     # failures. Otherwise the group would go back and forth between the two best nodes.
     tried = [r.node for r in now.no_failback_to if r.code == "failed_there"] if recent else []
-    best, against = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({*tried, now.owner}))
+    best, against = choose(placement_state, group, "failover", owner=now.owner, without=closed | {*tried, now.owner})
     if best is not None and tried and best.reason.code == "only_one":
         best = replace(best, reason=Reason(code="not_failed_there", node=best.node))
     while best is None and tried:
         tried.pop(0)
-        without = frozenset({*tried, now.owner})
+        without = closed | {*tried, now.owner}
         best, against = choose(placement_state, group, "failover", owner=now.owner, without=without)
         if best is not None and {*tried} - {now.owner}:
             best = replace(best, reason=Reason(code="failed_longest_ago", node=best.node))

@@ -6,8 +6,11 @@ nodes lose their gateway, nothing moves, although they notice the loss at differ
 
 from __future__ import annotations
 
+from functools import partial
+
 from quorate.core.checks import check_obstacle, failed_reports, gains, is_confirmed
 from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.companions import with_companions
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
 from quorate.core.placement.choose import choose, place
 from quorate.core.placement.filters import BY_OTHERS
@@ -21,17 +24,30 @@ def leave_failing_node(
 ) -> DecisionResult | None:
     """Move a group that runs as it should, if a check has failed on its owner. Return None if no node is better."""
     view = placement_state.view
-    failed = failed_reports(view, group, now.owner)
-    why = check_obstacle(view, group, now.owner) if failed else None
+    why = check_obstacle(view, group, now.owner) if failed_reports(view, group, now.owner) else None
     if why is None or group.locked_from_moving:
         return None
+    leave = partial(_leave, placement_state, now, why, decision_time)
+    return with_companions(placement_state, group, now, decision_time, leave, is_down=False)
+
+
+def _leave(
+    placement_state: PlacementState,
+    now: Assignment,
+    why: Reason,
+    decision_time: DecisionTime,
+    group: GroupSpec,
+    closed: frozenset[int],
+) -> DecisionResult | None:
+    view = placement_state.view
+    failed = failed_reports(view, group, now.owner)
     # A group that came here although the check had failed does not go back to the nodes on which it could not run.
     since = min(known.record.failing_since_revision for known in failed.values())
     failures = now.no_failback_to if view.assignments[group.id].revision > since else ()
     tried = tuple(
         one for one in failures if one.code == "failed_there" and one.detail == incarnation_of(view, one.node)
     )
-    without = frozenset({now.owner, *(one.node for one in tried)})
+    without = closed | {now.owner, *(one.node for one in tried)}
     placement = place(placement_state, group, "move", owner=now.owner, without=without)
     best = next((one for one in placement.candidates if gains(view, group, now.owner, one.node)), None)
     if best is None:

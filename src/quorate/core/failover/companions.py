@@ -1,0 +1,79 @@
+"""Let groups leave a node together if each of them must run with the others (`affinity_enforced`).
+
+None of them may go first. So after a failure, the coordinator moves all of them in one transaction.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+
+from quorate.core.checks import check_rank
+from quorate.core.decision_time import DecisionTime
+from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
+from quorate.core.failover.maintenance import in_maintenance
+from quorate.core.placement.choose import objection
+from quorate.core.placement.state import PlacementState
+from quorate.model.base import replace
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
+
+Leave = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
+"""Decides if a group leaves its owner. The second argument has the nodes to which it must not go."""
+
+
+def with_companions(
+    state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime, leave: Leave, *, is_down: bool
+) -> DecisionResult | None:
+    """Return the result of `leave`, with the moves of the groups that are bound to this one.
+
+    A group that still serves (`is_down` is False) goes to no node that is worse for a companion. Otherwise that
+    companion would take it back.
+    """
+    view, bound = state.view, _bound_groups(state, group, now.owner)
+    if not bound:
+        return leave(group, frozenset())
+    closed = frozenset(
+        node
+        for node in state.able
+        for other in bound
+        if objection(state, other, node) or not (is_down or _is_as_good(state, other, node))
+    )
+    demand = sum((Counter(other.demand) for other in bound), Counter(group.demand))
+    result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), closed)
+    if result is None or not result.decisions:
+        return result
+    to, decisions = result.decisions[0].assignment.to, list(result.decisions)
+    for other in bound:
+        own = view.assignments[other.id].record
+        why = Reason(code="companions_elsewhere", node=now.owner, subject=", ".join(other.affinity_class_names))
+        made = replace(stop_assignment(own, to, "followed", (why,), time), no_failback_to=own.no_failback_to)
+        decisions.append(Decision(made, guarded_nodes=(now.owner, to)))
+    return DecisionResult(tuple(decisions))
+
+
+def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[GroupSpec]:
+    """Return the companions on `owner`, and theirs, each without its rule. Return none if one of them must stay."""
+    if not group.affinity_enforced:
+        return []
+    view, found = state.view, [group]
+    owned = (own for own, known in sorted(view.assignments.items()) if known.record.owner == owner)
+    others = [view.groups[own].record for own in owned if own in view.groups and wants_online(view.intent(own))]
+    for one in found:  # the list grows
+        names = set(map(str.casefold, one.affinity_class_names))
+        found += [o for o in others if names & set(map(str.casefold, o.affinity_class_names)) and o not in found]
+    bound = [one for one in found[1:] if view.assignments[one.id].record.phase != "hold"]
+    return [replace(one, affinity_enforced=False) for one in bound] if all(_follows(state, o) for o in bound) else []
+
+
+def _follows(state: PlacementState, group: GroupSpec) -> bool:
+    now = state.view.assignments[group.id].record
+    fact = state.view.fact(now)
+    is_locked = fact is not None and any(one.flags.locked for one in fact.resources.values())
+    stays = is_locked or group.locked_from_moving or in_maintenance(state.view, group.id, now.owner, state.wall_s)
+    return group.affinity_enforced and now.phase == "run" and state.view.owner_is_up(now) and not stays
+
+
+def _is_as_good(state: PlacementState, group: GroupSpec, node: int) -> bool:
+    view, now = state.view, state.view.assignments[group.id].record
+    has_failed = Reason(code="failed_there", node=node, detail=incarnation_of(view, node)) in now.no_failback_to
+    return not has_failed and check_rank(view, group, node) <= check_rank(view, group, now.owner)
