@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.leftovers import found_elsewhere, may_use_disk, resources_to_search
+from quorate.core.leftovers import disk_resources, found_elsewhere, may_use_disk, resources_to_search
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.maintenance import Maintenance
@@ -45,9 +45,9 @@ def test_report_of_a_node_counts_only_while_the_resource_should_not_run_there(cl
     assert [(spec.id, node) for spec, node, _ in found_elsewhere(cluster.view)] == [("link", 2)]
 
 
-def test_group_may_use_its_own_disk_and_that_of_a_group_that_it_needs(cluster: Cluster) -> None:
+@pytest.mark.parametrize(("kind", "own"), [("file_system", True), ("ocf:heartbeat:Filesystem", False)])
+def test_agent_may_use_the_disk_of_any_group_even_without_a_dependency(cluster: Cluster, kind: str, own: bool) -> None:
+    assert not may_use_disk(cluster.view, "g", disk_resources(cluster.view))
     cluster.group("files")
-    cluster.resource("mount", "files", type="file_system")
-    assert [may_use_disk(cluster.view, group) for group in ("files", "g")] == [True, False]
-    cluster.group("g", needs_copy_of=("files",))
-    assert may_use_disk(cluster.view, "g")
+    cluster.resource("mount", "files", type=kind)
+    assert [may_use_disk(cluster.view, group, disk_resources(cluster.view)) for group in ("files", "g")] == [own, True]

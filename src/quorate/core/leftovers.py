@@ -8,19 +8,33 @@ from typing import Final
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import maintained
+from quorate.core.unit_control import need_of_stop
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 DISK_TYPES: Final = frozenset({"file_system", "lvm_volume_group", "replicated_disk"})
+DISK_AGENTS: Final = frozenset(
+    f"ocf:heartbeat:{name}"
+    for name in ("Filesystem", "LVM", "LVM-activate", "Raid1", "ZFS", "crypt", "iscsi", "mdraid")
+)
 
 
-def may_use_disk(view: ClusterView, group: str) -> bool:
-    """Return True if the group has a disk or file system, or is tied to other groups in a cluster that has one."""
-    spec = known.record if (known := view.groups.get(group)) is not None else None
-    is_tied = spec is None or spec.needs_copy_of or spec.depends_on or spec.affinity_class_names
-    near = view.resources_of.values() if is_tied else (view.resources_of.get(group, {}),)
-    return any(one.type in DISK_TYPES for members in near for one in members.values())
+def disk_resources(view: ClusterView) -> frozenset[str]:
+    """Return the resources that can take files away from a node when its lease ends."""
+    return frozenset(
+        own
+        for own, known in view.stored_resources.items()
+        if known.record.type in DISK_TYPES or known.record.type in DISK_AGENTS or need_of_stop(view, known.record)
+    )
+
+
+def may_use_disk(view: ClusterView, group: str, disks: frozenset[str]) -> bool:
+    """Return True if one of the `disks` can go before the agents of the group have stopped.
+
+    An agent can use the files of any group. Only the agents of its own group stop in order with it.
+    """
+    return not disks <= {own for own, spec in view.resources_of.get(group, {}).items() if is_agent(spec.type)}
 
 
 def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:

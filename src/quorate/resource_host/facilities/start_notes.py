@@ -53,14 +53,15 @@ class StartNotes:
         _write(self._folder / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
 
     def update(self, spec: Open, at_once: set[str]) -> None:
-        """Take what `stop` needs: the properties in `at_once`, and secrets with a new key. Raises OSError."""
+        """Take what `stop` needs: the properties in `at_once`, secrets with a new key, new disks. Raises OSError."""
         if (note := self.read(spec.resource_id)) is None:
             return
         old = note.spec.secrets
         same = {name: one for name, one in spec.secrets.items() if name in old and old[name].set_by == one.set_by}
         properties = {name: value for name, value in note.spec.properties.items() if name not in at_once}
         properties |= {name: value for name, value in spec.properties.items() if name in at_once}
-        started = replace(note.spec, properties=properties, secrets={**old, **same})
+        may_use_disk = note.spec.may_use_disk or spec.may_use_disk
+        started = replace(note.spec, properties=properties, secrets={**old, **same}, may_use_disk=may_use_disk)
         _write(self._mark(spec.resource_id), replace(note, spec=started))
 
     def delete(self, resource_id: str) -> None:

@@ -101,8 +101,11 @@ Therefore their groups start elsewhere only after proof that the lost node is of
 ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
 """The parameter with the address that an agent adds. If its interface is down, IPaddr2 reports a stop that it skips."""
 ADDRESS_CHECK_MS: Final = 5_000
-NEED_NO_DISK: Final = frozenset({*ADDRESS_PARAMETERS, "heartbeat:MailTo", "heartbeat:Route", "heartbeat:symlink"})
-"""The agents whose `stop` works without the files of their group, by a reading of their code (resource-agents 4.12).
+NEED_NO_DISK: Final = frozenset(ADDRESS_PARAMETERS) | {
+    f"heartbeat:{name}"
+    for name in ("IPsrcaddr", "MailTo", "Route", "SendArp", "iface-bridge", "iface-macvlan", "iface-vlan", "symlink")
+}
+"""The agents whose `stop` works without the disks of the cluster, by their code or parameters (resource-agents 4.12).
 
 Others can take a missing file for a stopped service: without its XML file, VirtualDomain leaves the machine running.
 """
@@ -139,7 +142,7 @@ class OcfAgent(SandboxedService):
         """Call `stop` for a service whose processes were killed. Raises ResourceProblem unless it has stopped.
 
         `monitor` cannot replace this call: it may see only that the process is gone, while an address is still there.
-        `may_use_disk` is True if files of the service may have gone with a disk of its group.
+        `may_use_disk` is True if files of the service may have gone with a disk of the cluster.
         """
         await self._open_sandbox()
         require("stop", await self._call("stop"))
@@ -147,7 +150,7 @@ class OcfAgent(SandboxedService):
             raise ResourceFailed("the agent still finds the service, although stop has succeeded")
         name = f"{self.provider}:{self.agent}"
         if may_use_disk and name not in NEED_NO_DISK:
-            raise ResourceFailed("its stop proves nothing, because a disk of its group was taken away before")
+            raise ResourceFailed("its stop proves nothing, because its files may have gone with a disk of the cluster")
         if address := self.context.properties.get(ADDRESS_PARAMETERS.get(name, "")):
             words = ("/bin/sh", "-c", 'ip -oneline address show to "$0"', str(address))
             found = await self._run(words, await self._environment("stop", 0, is_probe=False), ADDRESS_CHECK_MS)
