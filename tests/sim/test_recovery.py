@@ -14,8 +14,10 @@ from simulator.run import replay_command
 
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.timings import in_force
+from quorate.core.failover.hanging_disk import REPORTS_S
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.resources.workload import ResourceFlags
 from quorate.schema.objects import ClusterStatus
 
 ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174, 695917909, 695919659)
@@ -171,3 +173,17 @@ def test_groups_that_must_share_a_node_leave_it_together_if_its_check_fails() ->
     site.wait(7.0)
     assert owners(site) == {3}
     assert not site.offline_groups()
+
+
+@pytest.mark.no_cover
+def test_node_with_a_hanging_disk_waits_for_the_reports_of_others_before_its_reset() -> None:
+    site = running(groups=1, watchdog_s=5.0, required_proof="watchdog")
+    (owner,) = owners(site)
+    site.nodes[owner].host.never_stop("g1")
+    loop = site.daemons()[owner]
+    loop.host_state("g1", "g1b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
+    site.nodes[owner].service.step()
+    site.wait(REPORTS_S - 1.0)
+    assert not loop.membership.gives_up
+    site.wait(2.0)
+    assert loop.membership.gives_up

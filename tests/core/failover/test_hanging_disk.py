@@ -28,6 +28,9 @@ OBSTACLES: dict[str, Callable[[Cluster], object]] = {
     "no other owner": lambda made: made.resource("server", possible_owners=(3,)),
     "the other owner is paused": lambda made: made.node(2, paused=True),
     "the whole array hangs": hang_on_node_2,
+    "the other owner lacks a label": lambda made: made.group(needs_labels=("san",)),
+    "no failover is allowed": lambda made: made.group(failover_threshold=0),
+    "it would not start": lambda made: made.group(priority=0),
     "stopped": lambda made: made.group(online=False),
 }
 

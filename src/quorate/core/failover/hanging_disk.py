@@ -11,7 +11,9 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import in_maintenance
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import required_level
+from quorate.core.placement.choose import place
 from quorate.core.quorum.outlook import keeps_quorum_without
+from quorate.model.base import replace
 from quorate.model.resources.workload import wants_online
 
 REPORTS_S: Final = 15.0
@@ -20,12 +22,15 @@ REPORTS_S: Final = 15.0
 
 def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bool:
     """Return True if the cluster can reset `node` by itself, and would then start the group on another node."""
-    members, others = view.resources_of.get(group, {}).values(), view.authority.up().keys() - {node}
-    able = (n for n in others if all(not m.possible_owners or n in m.possible_owners for m in members))
+    if group not in view.groups:
+        return False
+    spec = replace(view.groups[group].record, affinity_enforced=False)  # its companions are lost with it
     return (
         wants_online(view.intent(group))
         and in_maintenance(view, group, node, wall_s) is None
-        and any(not view.node_intent(other).paused for other in able)
+        and spec.priority != 0
+        and spec.failover_threshold != 0
+        and place(view, spec, "failover", without=frozenset({node})).best is not None
         and has_automatic_proof(view, node, required_level(view, group))
         and keeps_quorum_without(view, (node,))
         and not _hangs_elsewhere(view, node)

@@ -125,9 +125,10 @@ class GroupRun:
         return next((members[r].name for r in stuck if r in members and members[r].stop_failure_action == "fence"), "")
 
     def resource_with_hanging_disk(self, members: Mapping[str, ResourceSpec]) -> str:
-        """Return the name of a critical resource that cannot stop because its disk hangs, or an empty string."""
+        """Return the name of a resource that should fail over, but cannot stop because its disk hangs. Or ""."""
         stuck = (r for r, run in self.resources.items() if run.known and run.flags.disk_hangs)
-        return next((members[r].name for r in stuck if r in members and members[r].critical), "")
+        specs = (members[r] for r in stuck if r in members)
+        return next((spec.name for spec in specs if spec.critical and spec.restart_action == 2), "")
 
     def step(
         self,
