@@ -5,13 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from in_memory.data_files import write_data_file
 
 from quorate.model.base import encode
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.config.identity import Identity, Replica, save_replica, write_file
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member import member_name
+from quorate.node.etcd.member import member_name, never_voted_file
 from quorate.node.hardening import lock_for_process
 from quorate.node.setup.force_quorum_plan import plan_forcing
 
@@ -40,3 +41,14 @@ def test_quorum_is_not_forced_on_a_node_that_runs(file_paths: FilePaths) -> None
     with pytest.raises(Refused) as refused:
         plan_forcing(file_paths, ("n2",))
     assert [problem.code for problem in refused.value.problems] == ["node_runs"]
+
+
+@pytest.mark.parametrize(("entry", "suffix"), [(40, ".retired-1"), (60, "")])
+def test_node_that_was_catching_up_uses_its_newest_data(file_paths: FilePaths, entry: int, suffix: str) -> None:
+    nodes = (NodeSpec(node=1, name="n1", votes=0), NodeSpec(node=2, name="n2", votes=1))
+    save_replica(file_paths, Replica(cluster_id="c1", cluster=ClusterSpec(name="demo", id="c1"), nodes=nodes))
+    data = file_paths.store / member_name(1)
+    write_data_file(Path(f"{data}.retired-1"), 50)
+    write_data_file(data, entry)
+    never_voted_file(data).touch()
+    assert plan_forcing(file_paths, ("n2",)).seed == Path(f"{data}{suffix}")

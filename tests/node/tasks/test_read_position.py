@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -46,3 +47,16 @@ async def test_new_service_compares_the_saved_read_position_with_the_database(
         encode(ReadPosition(generation=position.generation, revision=position.revision + 9, formed=formed.revision))
     )
     assert await ReadPositionTask(context).is_ahead()
+
+
+async def test_position_is_saved_in_a_cluster_that_was_formed_only_once(world: NodeInMemory, tmp_path: Path) -> None:
+    """A forced quorum takes the age of the data from this file. etcd touches its own files at each start."""
+    context = GivenContext(world.view, world.store, root=tmp_path / "node")
+    assert world.view.formed is None
+    async with asyncio.timeout(20.0), asyncio.TaskGroup() as tasks:
+        saving = tasks.create_task(ReadPositionTask(context).run())
+        while not context.file_paths.read_position.exists():  # noqa: ASYNC110 - a file has no event
+            await asyncio.sleep(0.05)
+        saving.cancel()
+    await world.put((keys.FORMED, FormingRecord(epoch=3, at_s=1.0)))
+    assert not await ReadPositionTask(context).is_ahead()

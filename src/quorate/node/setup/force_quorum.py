@@ -258,6 +258,7 @@ def _install(draft: Path, data_dir: Path) -> None:
     if not any(data_file(draft).parent.glob("*.snap")):  # further members would get only the new log, without the keys
         raise UnreadableData("etcd has written no snapshot")
     if data_dir.exists():
+        never_voted_file(data_dir).unlink(missing_ok=True)  # the voters are lost, so these data may be the newest
         archive_folder(data_dir, never_voted_file(data_dir))
     draft.rename(data_dir)
 

@@ -6,9 +6,10 @@ the node while the administrator reads the question, or while quorum is being fo
 
 from __future__ import annotations
 
+import contextlib
 from pathlib import Path
 
-from quorate.adapters.etcd.data_file import data_file, is_newer_than_log
+from quorate.adapters.etcd.data_file import UnreadableData, data_file, is_newer_than_log, read_applied_entry
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
@@ -112,7 +113,11 @@ def _seed(data: Path, own: NodeSpec) -> Path | None:
     if own.votes or not own.weight:
         return data if is_newer_than_log(data) else None
     folders = [*archived_folders(data), *(() if never_voted_file(data).exists() else (data,))]
-    return next((folder for folder in reversed(folders) if data_file(folder).exists()), None)
+    voted = next((folder for folder in reversed(folders) if data_file(folder).exists()), None)
+    with contextlib.suppress(UnreadableData):
+        if voted is not None and read_applied_entry(data) > read_applied_entry(voted):
+            return data  # the node had returned, and was catching up without a vote
+    return voted
 
 
 def _lost(

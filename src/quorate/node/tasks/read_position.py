@@ -1,7 +1,8 @@
 """Remember how far this node has read the database, to detect after a loss of power that the database has older data.
 
 The copy of the database on this node's disk may be some seconds old (`node.tasks.local_copy`). The read position
-consists of only three numbers, and is written to the disk within half a second.
+consists of only three numbers, and is written to the disk within half a second. So the time of its file
+also tells a forced quorum how old the data of this node are.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ class ReadPosition(Value, frozen=True, kw_only=True):
     generation: int
     revision: int
     formed: int
-    """The revision at which the newest forming of the cluster was written, as far as this node has read."""
+    """The revision at which the newest forming of the cluster was written, as far as this node has read; or 0."""
 
     def goes_on(self, generation: int, revision: int, formed: int) -> bool:
         """Return True if a database contains everything that this node has read.
@@ -56,10 +57,10 @@ class ReadPositionTask:
         written = self._former
         while True:
             await self._context.rest(PAUSE_S)
-            position, formed = self._view.position, self._view.formed
-            if formed is None:
+            position, formed = self._view.position, self._view.formed.revision if self._view.formed else 0
+            if not position.revision:
                 continue
-            reached = ReadPosition(generation=position.generation, revision=position.revision, formed=formed.revision)
+            reached = ReadPosition(generation=position.generation, revision=position.revision, formed=formed)
             if reached != written:
                 written = reached
                 try:
