@@ -286,6 +286,18 @@ def test_learner_of_the_quorum_resource_that_lost_its_data_is_replaced() -> None
     assert store.voters == {0, 1, 2}
 
 
+def test_learner_is_removed_if_its_storage_was_emptied() -> None:
+    """No node claims an empty storage while it has a member, so the learner would wait for ever."""
+    store = Store(2)
+    store.change(model="node_and_disk_majority", storage=True, placed=True)
+    for _ in range(2):
+        store.take(next_vote_step(store.picture) or VoteWait(""))
+    store.change(placed=False, runs=False, is_empty=True)
+    for _ in range(2):
+        store.take(next_vote_step(store.picture) or VoteWait(""))
+    assert (len(store.removed), store.picture.quorum_member) == (1, "")
+
+
 def test_learner_is_replaced_if_another_node_takes_its_storage() -> None:
     """No node reaches the learner at its old address, so it would never get its vote."""
     store = Store(2)

@@ -110,6 +110,8 @@ class VoteState(LocalValue):
     """True if the quorum resource's member runs."""
     lacks_data: bool = False
     """True if the folder of the quorum resource's member is missing on the quorum storage."""
+    is_empty: bool = False
+    """True if no node controls the quorum storage, and a node finds it without the claim of this cluster."""
     objection: str = ""
     """Why the quorum storage must not get a vote now, for example because a node does not reach it; empty if it may."""
     record_open: str = ""
@@ -261,7 +263,7 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
         return _bring_quorum(vote_state)
     name = f"{mine.id:x}"
     if mine.learner:
-        if vote_state.lacks_data and vote_state.quorum_member == name:
+        if (vote_state.lacks_data or vote_state.is_empty) and vote_state.quorum_member == name:
             return Remove(mine.id, QUORUM_VOTER)  # the member ran before, and can never start again without its data
         if vote_state.quorum_member != name or not vote_state.quorum_pending:
             if _pending(vote_state) - {QUORUM_VOTER}:

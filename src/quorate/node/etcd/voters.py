@@ -142,6 +142,8 @@ class VoterTask:
             placed=storage_fact is not None,
             runs=storage_fact is not None and storage_fact.runs,
             lacks_data=storage_fact is not None and storage_fact.lacks_data,
+            is_empty=not holder
+            and any(one and one.code == "quorum_storage_empty" for one in map(view.quorum_fact, up)),
             objection=storage_objection(view),
             record_open=self._record_open(),
             dynamic=spec.dynamic_votes,
