@@ -19,7 +19,7 @@ from quorate.model.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.problems import Refused
 from quorate.model.records import Put
 from quorate.model.shared_keys import KeyChange
-from quorate.model.versions import LOWEST_RELEASE
+from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.wire.join_token import decode_token, secret_hash
 
 
@@ -128,7 +128,7 @@ def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(li
     request = EnrolmentRequest(
         secret=secret,
         version="",
-        release=LOWEST_RELEASE,
+        release=RELEASE,
         lowest_release=LOWEST_RELEASE,
         name="node4",
         certificate_request="",

@@ -16,8 +16,8 @@ from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
 
-FORMER_COMMIT = "3ac4f1bdaade54b9ac1beddd05193d9775dbf7d5"
-"""The previous release, or a commit in its place. Its package gets the Python and the etcd of the distribution."""
+FORMER_COMMIT = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
+"""The previous release. Its package gets the Python and the etcd of the distribution."""
 FORMER, NEWER = "0.1", "0.2"
 LIMIT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
@@ -55,6 +55,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
         lab.recipe(lambda _: None).bring_up()
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(lab, 1, "quorate group start app --wait")
+        monitor = "quorate alert create monitor --webhook http://127.0.0.1:9/ --alive-every 1h"
         for number in (3, 2, 1):
             install(lab, number, newer)
             execute(lab, 1, f"quorate group move app --to node{number} --wait")
@@ -62,6 +63,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
             execute(lab, number, "quorate node upgrade --wait")
             assert execute(lab, number, "pgrep -x sleep") == program, "the program runs on"
             assert versions(lab, number)[f"node{number}"] == NEWER
+            assert "upgrade-level" in execute(lab, number, f"! {monitor} 2>&1"), "1.0 would send it alerts"
             for asked in (1, 3):
                 move_to_each(lab, asked)
         bundled = version_of(bundled_etcd())
@@ -69,3 +71,4 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
         execute(lab, 1, "quorate node restart node2 --wait")
         move_to_each(lab, 2)
         assert "error" not in execute(lab, 1, "quorate status")
+        execute(lab, 1, f"quorate cluster upgrade-level && {monitor}")

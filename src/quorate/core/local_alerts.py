@@ -116,8 +116,10 @@ def _some(names: Sequence[str]) -> str:
 
 
 def filter_problems(view: ClusterView) -> list[Problem]:
-    """Return a warning if there are receivers, but none of them would learn of a lost majority."""
+    """Return a warning if there are receivers, but none of them would learn of a failure or a lost majority."""
     receivers = [known.record for _, known in sorted(view.alert_receivers.items())]
+    if receivers and all(one.alive_every_s for one in receivers):
+        return [warning("alerts_only_heartbeats", where="cluster")]
     if not receivers or any(one.alive_every_s or _wants(one) for one in receivers):
         return []
     kinds = " ".join(f"--kind {shlex.quote(kind)}" for kind in receivers[0].kinds)

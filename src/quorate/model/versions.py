@@ -13,18 +13,18 @@ from quorate.model.base import Value
 from quorate.model.etcd_versions import EtcdReport
 
 VERSION: Final = "1.0.0"
-RELEASE: Final = 3
-LOWEST_RELEASE: Final = 2
+RELEASE: Final = 4
+LOWEST_RELEASE: Final = 3
 
 
 class Software(Value, frozen=True, kw_only=True):
     """The software of a node. `release` is NodeHighestVersion in WSFC, and `lowest_release` is NodeLowestVersion.
 
-    A node that has not reported its software counts as one with the first release that can read the database.
+    A node that has not reported its software counts as one with version 1.0.0.
     """
 
     version: str = ""
-    release: int = 2
+    release: int = 3
     lowest_release: int = 2
     installed_version: str = ""
     """The version that was installed on the machine after the node had started. Empty if the node runs this version."""

@@ -28,6 +28,7 @@ OUT_OF_MEMORY_SCORE: Final = -900
 """The score of the service and the database: when memory is short, the kernel ends resources before them."""
 
 SYSTEM_PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
+LOCAL_PATH: Final = f"/usr/local/sbin:/usr/local/bin:{SYSTEM_PATH}"
 TOOLS_CGROUP: Final = "QUORATE_TOOLS_CGROUP"
 """The variable in which the sentinel tells the service the cgroup for programs that are not urgent."""
 
@@ -48,7 +49,7 @@ def _passed_on(*patterns: str) -> dict[str, str]:
 
 def fixed_environment(account: pwd.struct_passwd | None = None) -> dict[str, str]:
     """Return the environment of a fence agent, or of an administrator's command that runs as this user."""
-    own = {"HOME": account.pw_dir, "USER": account.pw_name} if account is not None else {}
+    own = {"PATH": LOCAL_PATH, "HOME": account.pw_dir, "USER": account.pw_name} if account is not None else {}
     return {"PATH": SYSTEM_PATH, "LC_ALL": "C.UTF-8", **own}
 
 
@@ -64,7 +65,7 @@ def etcd_environment() -> dict[str, str]:
 
 def resource_environment() -> dict[str, str]:
     """Return the environment to which a resource adds its own variables."""
-    return {"PATH": f"/usr/local/sbin:/usr/local/bin:{SYSTEM_PATH}", "LANG": "C.UTF-8", **_passed_on("PATH", "LANG")}
+    return {"PATH": LOCAL_PATH, "LANG": "C.UTF-8", **_passed_on("PATH", "LANG")}
 
 
 def quorate_environment() -> dict[str, str]:

@@ -313,6 +313,8 @@ class State(_Message, frozen=True, tag="state"):
     """The result of the additional health check, while the resource is online."""
     waits_for_network: bool = False
     """True while the resource is online, but one of its addresses waits for its interface."""
+    is_transient: bool = False
+    """True for `FailureKind.TRANSIENT`. `failure` is GENERAL then, because a service of 1.0 refuses other values."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
     waiting_properties: tuple[str, ...] = ()

@@ -6,6 +6,7 @@ import pytest
 from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory
 
+from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.cluster.properties import upgrade_level
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import PreviewOnly, execute, execute_with_snapshot, new_change_context
@@ -14,12 +15,19 @@ from quorate.control.nodes import join_tokens as tokens
 from quorate.control.queries.objects import show_node
 from quorate.control.queries.status import cluster_status
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.membership import JoinRequest, MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.versions import Software
+from quorate.schema.alerts import AlertReceiverRequest
 from quorate.schema.tokens import TokenRequest
 from quorate.wire.join_token import decode_token
+
+
+@pytest.fixture(autouse=True)
+async def _created_by_version_1_0(world: NodeInMemory) -> None:
+    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster_spec, functional_level=3)))
 
 
 async def upgrade(world: NodeInMemory, *, preview: bool = False) -> ChangeResult:
@@ -31,17 +39,17 @@ async def refused(world: NodeInMemory) -> list[str]:
 
 
 async def install(world: NodeInMemory, node: int, release: int) -> None:
-    software = Software(version=f"0.{release}.0", release=release, lowest_release=2)
+    software = Software(version=f"0.{release}.0", release=release, lowest_release=3)
     await world.put((keys.fact(node, "software"), software))
 
 
 @pytest.mark.conformance("UP-02", "UP-03")
 async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_release(world: NodeInMemory) -> None:
     assert not (await upgrade(world)).changed, "there is nothing newer"
-    await install(world, 1, 3)
+    await install(world, 1, 4)
     assert await refused(world) == ["node.node2", "node.node3"]
-    await install(world, 2, 3)
-    await install(world, 3, 3)
+    await install(world, 2, 4)
+    await install(world, 3, 4)
     await world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert await refused(world) == ["node.node3"]
     await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.b")))
@@ -49,14 +57,14 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
         await upgrade(world, preview=True)
     assert isinstance(seen.value.answer, ChangeResult)
     assert [problem.code for problem in seen.value.answer.warnings] == ["level_would_rise"]
-    assert cluster_status(world).functional_level == 2
+    assert cluster_status(world).functional_level == 3
     before = len(world.recent_events(1000))
     assert (await upgrade(world)).changed
     events = [(event.kind, event.data) for event in world.recent_events(1000)[before:]]
     assert events == [("cluster_changed", {"fields": "functional_level"})]
     status = cluster_status(world)
-    assert (status.functional_level, status.highest_release, status.lowest_release) == (3, 3, 2)
-    assert show_node(world, "node3").release == 3
+    assert (status.functional_level, status.highest_release, status.lowest_release) == (4, 4, 3)
+    assert show_node(world, "node3").release == 4
     assert not (await upgrade(world)).changed
 
 
@@ -69,10 +77,10 @@ async def test_status_names_a_node_that_does_not_run_the_installed_version_yet(w
 async def test_status_names_a_node_that_is_not_admitted_because_of_its_software(world: NodeInMemory) -> None:
     await world.put(
         (keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")),
-        (keys.join(3), JoinRequest(node=3, incarnation="3.b", software=Software(release=4, lowest_release=3))),
+        (keys.join(3), JoinRequest(node=3, incarnation="3.b", software=Software(release=5, lowest_release=4))),
     )
     reported = {problem.code: problem.what for problem in cluster_status(world).problems}
-    assert "node3 is not admitted: release 4" in reported["software_incompatible"]
+    assert "node3 is not admitted: release 5" in reported["software_incompatible"]
 
 
 @pytest.mark.conformance("CF-03")
@@ -86,7 +94,7 @@ async def test_node_is_shown_as_joining_from_its_request_until_its_admission(wor
 
 
 @pytest.mark.conformance("CF-05")
-@pytest.mark.parametrize(("release", "fits"), [(1, False), (2, True), (3, True), (4, False)])
+@pytest.mark.parametrize(("release", "fits"), [(2, False), (3, True), (4, True), (5, False)])
 async def test_machine_can_join_only_with_compatible_software(world: NodeInMemory, release: int, *, fits: bool) -> None:
     fingerprint = world.signer.fingerprint()
     made = await run(
@@ -120,3 +128,14 @@ async def test_machine_can_join_only_with_compatible_software(world: NodeInMemor
         with pytest.raises(Refused, match=f"release {release} "):
             await enrol()
         assert 4 not in world.view.nodes
+
+
+async def test_property_that_version_1_0_does_not_know_needs_the_next_level(world: NodeInMemory) -> None:
+    monitor = AlertReceiverRequest(name="m", way="webhook", target="http://127.0.0.1:9/", alive_every_s=60)
+    found = await problems_of(world, run(world, lambda view, made: create_receiver(view, monitor, made)))
+    assert [one.code for one in found] == ["property_needs_level"]
+    for node in (1, 2, 3):
+        await install(world, node, 4)
+    await upgrade(world)
+    await run(world, lambda view, made: create_receiver(view, monitor, made))
+    assert "alerts_only_heartbeats" in {one.code for one in cluster_status(world).problems}

@@ -108,7 +108,7 @@ def test_resource_that_cannot_move_its_group_promises_no_failover(spec: dict[str
 
 @pytest.mark.parametrize(("kind", "can_be_killed"), [("t", True), ("file_system", False)])
 def test_resource_that_does_not_stop_is_named_also_in_an_offline_group(kind: str, can_be_killed: bool) -> None:
-    cluster = reported(STUCK, type=kind)
+    cluster = reported(STUCK, type=kind, stop_failure_action="hold")
     cluster.intent(persistent_state=False)
     found = of_group(cluster)
     assert found.why_not_running[0] == (

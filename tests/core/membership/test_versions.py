@@ -85,8 +85,8 @@ def test_older_release_does_not_fit_after_the_functional_level_has_risen() -> No
 
 def test_node_that_never_reported_its_software_counts_as_the_first_release() -> None:
     cluster = Cluster(2)
-    assert incompatibility(cluster.view, 3, runs(3, 2)) == ""
-    assert incompatibility(cluster.view, 3, runs(4, 3)) != ""
+    assert incompatibility(cluster.view, 3, runs(4, 3)) == ""
+    assert incompatibility(cluster.view, 3, runs(5, 4)) != ""
 
 
 # ---------------------------------------------------------------- at admission

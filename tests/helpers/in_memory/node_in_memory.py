@@ -40,6 +40,7 @@ from quorate.model.records import Delete, Put
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
 from quorate.model.resources.workload import Assignment, GroupFact, ResourceFact, ResourceState, should_be_online
 from quorate.model.users import RoleName, UserCertificate
+from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_signer import JoiningAuthority, make_credentials, node_files
@@ -264,6 +265,7 @@ def cluster_spec(nodes: int = 3) -> ClusterSpec:
         networks={"a": "127.0.1.0/24", "b": "127.0.2.0/24"},
         fabric_prefix="100.64.9.0/24",
         next_node=nodes + 1,
+        functional_level=RELEASE,
     )
 
 

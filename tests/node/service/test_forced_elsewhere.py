@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.membership import CoordinatorRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Put
-from quorate.node.service.forced_elsewhere import abandon_replaced_database
+from quorate.node.service.forced_elsewhere import abandon_replaced_database, replaced_node_problems
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.replication import SCHEMA, Replication
 from quorate.ports.store import StoreUnavailable
@@ -73,3 +73,10 @@ def test_force_is_not_proposed_beside_a_working_database_or_to_the_only_voter() 
 
 def test_force_is_not_proposed_on_a_node_without_data() -> None:
     assert way_to_force(1, None, (), nodes=(1, 2), voters=frozenset({2}), has_data=False) is None
+
+
+def test_forced_node_names_a_lost_node_that_does_not_give_up() -> None:
+    context = last_voter(LATER, 7)
+    assert not replaced_node_problems(context)
+    context.heard_nodes = [context.heard_nodes[0]._replace(up=True, acting=True)]
+    assert [one.where for one in replaced_node_problems(context)] == ["node.n2"]

@@ -19,6 +19,7 @@ from quorate.control.execution.read_context import ReadContext, as_of, utc_text
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.core.alerts import MOST_TRIES, including
 from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.versions import level_problems
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.alerts import INCIDENT, Alert, AlertReceiver, AlertWay, Delivery
@@ -62,6 +63,7 @@ def create_receiver(
     settings = {field: getattr(request, field) for field in SETTINGS}
     receiver = AlertReceiver(name=request.name, since_s=change_context.at_s, **settings)
     problems = name_problems(request.name, "name") + receiver_problems(receiver, request.secrets)
+    problems += level_problems(view, filter(settings.get, settings))
     if request.name.casefold() in view.alert_receivers:
         problems.append(name_taken("alert_receiver", request.name, "name"))
     if problems:
@@ -147,6 +149,7 @@ def change_receiver(
     new_secrets = {**dict.fromkeys(unused), **request.secrets}
     secrets = {**dict.fromkeys(receiver.secrets, ""), **new_secrets}
     problems = receiver_problems(changed, [one for one, value in secrets.items() if value is not None])
+    problems += level_problems(view, filter(given.get, given))
     if problems:
         raise Refused(problems)
     changed = with_secrets(changed, new_secrets, change_context)

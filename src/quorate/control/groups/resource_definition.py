@@ -33,6 +33,7 @@ from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
+from quorate.core.membership.versions import level_problems
 from quorate.core.reasons import node_name
 from quorate.core.timing_advice import open_lease_question
 from quorate.model import keys
@@ -144,6 +145,7 @@ def create_resource(
         request = replace(request, properties=read_properties(manifest, named))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
+        problems += level_problems(view, request.properties)
         problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
         problems += instance_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
@@ -226,6 +228,7 @@ def change_resource(
         request = replace(request, properties=read_properties(manifest, named))
         if refusals := secret_problems(view, manifest, request.properties, request.secrets):
             raise Refused([*problems, *refusals])
+        problems += level_problems(view, request.properties)
         # A secret can be removed also if a newer version of the type does not have this property any more.
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}

@@ -49,6 +49,8 @@ class Formation:
         """Until when this node does not suspect the recorded coordinator again, because it cleared a suspicion."""
         self._count = 0
         self._replaced: set[Peer] = set()
+        self.replaced_nodes: frozenset[int] = frozenset()
+        """The nodes of `_hears_replaced_cluster`, for which this node waits."""
         self._noted_waiting = False
         self.acknowledges_nobody = False
         """True if this node acknowledges no other node, because it wants to form the cluster (rules 5 and 13)."""
@@ -132,9 +134,9 @@ class Formation:
         """
         heard = context.report.heard
         self._replaced |= {one.peer for one in on_older_timeline(context.view.epoch, heard) if one.up}
-        return any(
-            one.peer in self._replaced and not (one.silent or one.ended == one.peer.incarnation) for one in heard
-        )
+        running = (one.peer for one in heard if not (one.silent or one.ended == one.peer.incarnation))
+        self.replaced_nodes = frozenset(peer.node for peer in running if peer in self._replaced)
+        return bool(self.replaced_nodes)
 
     def _settle(self, context: StepContext) -> None:
         """Make a forming transaction of unknown outcome void, by changing the record that guards it (rule 8).

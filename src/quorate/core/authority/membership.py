@@ -161,6 +161,11 @@ class Membership:
         return self._patience.awaited
 
     @property
+    def replaced_nodes(self) -> frozenset[int]:
+        """The nodes that keep this one from forming, because they may still run groups from before a forced quorum."""
+        return self._duties.formation.replaced_nodes
+
+    @property
     def gives_up(self) -> bool:
         """True if this node is ending its present incarnation and will come back with a new one."""
         return self._given_up == self.incarnation != ""

@@ -42,6 +42,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_past, in_words, node_name, proof_sentence, state_words
 from quorate.core.suspend_limits import obstacle
 from quorate.model.base import LocalValue
+from quorate.model.messages.message import with_kind
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import (
     Assignment,
@@ -388,7 +389,9 @@ def _explain_failed_stops(
     resource_steps: dict[str, tuple[str, ...]],
 ) -> None:
     """Explain which resources do not stop, so that the group can neither move nor start again."""
-    fact = view.fact(assignment) if assignment is not None else None
+    if assignment is None:
+        return
+    fact, owner = view.fact(assignment), shlex.quote(node_name(view, assignment.owner))
     for resource in view.resources_of.get(group.id, {}).values():
         state = fact.resources.get(resource.id) if fact is not None else None
         if state is not None and state.state == "unable_to_stop":
@@ -399,11 +402,13 @@ def _explain_failed_stops(
                 f"remove what prevents the stop of resource {resource.name}; the cluster tries again every few seconds",
             )
             own = shlex.quote(view.resource_name(resource))
-            if state.flags.disk_hangs and assignment is not None:
-                owner = shlex.quote(node_name(view, assignment.owner))
+            if state.flags.disk_hangs:
                 steps += (f"or switch {owner} off, and then run: quorate node confirm-off {owner}",)
-            elif resource.type != "file_system":  # its ordinary stop has already killed every process that it can find
+            # The ordinary stop of a file system has already killed every process that it can find.
+            elif resource.stop_failure_action == "hold" and resource.type != "file_system":
                 steps += (f"or kill its processes: quorate resource set {own} --stop-failure-action end",)
+            else:
+                steps += (f"or reboot {with_kind(owner)}: systemctl reboot",)
             sentences.append(sentence)
             remedies += steps
             resource_steps[sentence] = steps

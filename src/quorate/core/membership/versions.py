@@ -6,10 +6,15 @@ The rules about releases are those of behaviours 02 §2.1 and decision 0043.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue
+from quorate.model.problems import Problem, error
 from quorate.model.versions import Software
+
+PROPERTY_LEVELS: Final = {"alive_every_s": 4, "disk_timeout_ms": 4}
+"""The functional level from which all nodes know each of the properties that are newer than version 1.0."""
 
 
 class Range(LocalValue):
@@ -32,7 +37,7 @@ def cluster_range(active: Iterable[Software]) -> Range | None:
 
 
 def software_of(view: ClusterView, node: int) -> Software:
-    """Return the software that the node last reported. A node without a report counts as one with the first release."""
+    """Return the software that the node last reported. A node without a report counts as one with version 1.0.0."""
     known = view.software.get(node)
     return known.record if known is not None else Software()
 
@@ -45,6 +50,15 @@ def active_software(view: ClusterView, without: int = 0) -> tuple[Software, ...]
 def functional_level(view: ClusterView) -> int:
     """Return the release whose record formats the cluster may use."""
     return view.cluster.record.functional_level if view.cluster is not None else 1
+
+
+def level_problems(view: ClusterView, names: Iterable[str]) -> list[Problem]:
+    """Return a problem for each of these properties that a node with an older release would not know."""
+    return [
+        error("property_needs_level", where=name, property=name, level=PROPERTY_LEVELS[name])
+        for name in names
+        if functional_level(view) < PROPERTY_LEVELS.get(name, 0)
+    ]
 
 
 def version_to_install(view: ClusterView) -> str:

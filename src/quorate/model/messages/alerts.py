@@ -37,6 +37,11 @@ PROBLEMS: Final[Messages] = {
         cause="A receiver gets its alerts in one way.",
         remedy="give exactly one of --mail, --webhook and --command",
     ),
+    "alerts_only_heartbeats": Message(
+        "nobody gets alerts: each alert receiver gets only a heartbeat",
+        cause="A receiver with `--alive-every` learns that the cluster runs, but not that a group has failed.",
+        remedy="add a receiver without --alive-every: quorate alert create ops --mail ADDRESS",
+    ),
     "alerts_miss_outage": Message(
         "no alert receiver is told if the cluster loses its majority",
         cause="Such an alert has the kind node_cannot_report, and the filters of all receivers leave it out.",

@@ -329,6 +329,11 @@ PROBLEMS: Final[Messages] = {
         "the lowest number.",
         remedy="also set synchronous_standbys={required}",
     ),
+    "property_needs_level": Message(
+        "`{property}` needs functional level {level}",
+        cause="A node with an older release would ignore or refuse the property.",
+        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
+    ),
     "durability_needs_level": Message(
         "`{property}` cannot be used before the upgrade of the cluster is finished",
         cause="A node with an older release would ignore the property.",

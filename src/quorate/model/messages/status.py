@@ -331,7 +331,7 @@ PROBLEMS: Final[Messages] = {
         cause="The property required_proof of the group demands a stronger proof than the cluster has. The "
         "group starts on another node only after the cluster has the required proof.",
         remedy="look at the machine of the node. If the machine is off: quorate node confirm-off {node!q}. Or "
-        "start the node",
+        "start the node, or reboot its machine",
     ),
     "resource_does_not_stop": Message(
         "resource {resource} does not stop, so its group stays on its node: {detail}",
@@ -345,11 +345,18 @@ PROBLEMS: Final[Messages] = {
         "reported nor restarted.",
         remedy="see /var/log/quorate/service.log there, or reboot {node!n}: systemctl reboot",
     ),
+    "lost_node_still_runs": Message(
+        "{node!n} was confirmed as off for a forced quorum, but may still run groups",
+        cause="It uses the cluster database from before. A node gives that up within seconds, unless it has version "
+        "1.0 or a resource does not stop. No new cluster forms meanwhile, because groups would run twice.",
+        remedy="switch {node!n} off. If it has version 1.0, upgrade it before Quorate starts there again",
+    ),
     "node_cannot_stop_resources": Message(
         "{node!n} has lost its lease, and one of its resources does not stop, so it cannot join again",
         cause="The `stop` of an OCF agent or unit fails, or the kernel cannot kill a process. The node keeps trying. "
         "Groups that require more than the proof `lease` wait for it.",
-        remedy="see the cause there: journalctl -u quorate. If you cannot fix it, reboot {node!n}: systemctl reboot",
+        remedy="see the cause there, in /var/log/quorate/agent-stop.log or with: journalctl -u quorate. "
+        "If you cannot fix it, reboot {node!n}: systemctl reboot",
     ),
     "resource_failed_not_critical": Message(
         "resource {resource} failed and has no restarts left: {detail}. It is not critical, so its group keeps "

@@ -111,12 +111,12 @@ class Freezer:
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
+            self._stop_programs()
             addresses = [held for held in self._holdings.held if isinstance(held, AddressHolding)]
             routes = static_routes() if addresses else []
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are ended")
                 self._give_up(addresses)
-            self._stop_programs()
             if len(addresses) <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.forced_epoch import on_newer_timeline
+from quorate.core.authority.forced_epoch import on_newer_timeline, on_older_timeline
 from quorate.model.base import replace
+from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
 from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
@@ -25,3 +26,11 @@ def abandon_replaced_database(context: NodeContext) -> bool:
     context.replica = replace(context.replica, nodes=nodes, quorum=quorum, epoch=max(newer.values()), abandoned=True)
     context.replica_file.update(context.replica)
     return True
+
+
+def replaced_node_problems(context: NodeContext) -> list[Problem]:
+    """Return an error for each node that has not given up: it has version 1.0, or a resource does not stop there."""
+    nodes = {one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()) if one.up}
+    nodes |= set() if context.is_up() else context.membership.replaced_nodes
+    names = (spec.name for spec in context.nodes() if spec.node in nodes)
+    return [error("lost_node_still_runs", where=f"node.{name}", node=name) for name in names]

@@ -304,7 +304,7 @@ def flags_of(state: channel.State) -> ResourceFlags:
         embedded=embedded,
         locked=state.locked,
         network_failure=network,
-        transient_failure=state.failure is channel.FailureKind.TRANSIENT,
+        transient_failure=state.is_transient,
         found=state.found,
         maintained=state.maintained,
         check=state.check,

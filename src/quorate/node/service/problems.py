@@ -21,6 +21,7 @@ from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.background import BackgroundTasks
+from quorate.node.service.forced_elsewhere import replaced_node_problems
 from quorate.node.service.link_wait import LinkWait, lost_addresses, working_addresses
 from quorate.runtime.clock import boot_time_s
 
@@ -58,6 +59,7 @@ class NodeProblems(LocalValue):
             self._failed_tasks(),
         )
         return (
+            *replaced_node_problems(self.context),
             *background.compaction.problems,
             *background.peer_reachability.problems(),
             *(problem for problem in found if problem is not None),

@@ -173,6 +173,7 @@ class Instance:
     def state(self) -> State:
         """Return the state of the resource in the form that is sent to the service."""
         resource = self.resource
+        is_transient = resource.shown.failure is FailureKind.TRANSIENT
         return State(
             resource_id=self.resource_id,
             token=self.token,
@@ -180,7 +181,8 @@ class Instance:
             detail=resource.shown.detail,
             since_boot_s=resource.since_s + paused_s(),
             checkpoint=resource.checkpoint,
-            failure=resource.shown.failure,
+            failure=FailureKind.GENERAL if is_transient else resource.shown.failure,
+            is_transient=is_transient,
             locked=resource.locked,
             found=self.found,
             maintained=resource.maintained,

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from typing import Any, Final, TypeVar
@@ -16,7 +17,7 @@ from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_task
-from quorate.sdk.resource_type import LogLevel, ResourceFailed
+from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
 
 NEVER_S: Final = 10.0 * 365 * 24 * 3600
 
@@ -89,5 +90,8 @@ class TypeCalls:
 
     def log_traceback(self, name: str) -> None:
         """Log the exception that is being handled, which the call `name` has raised."""
+        if isinstance(problem := sys.exception(), ResourceProblem):  # no bug: the type has said what is wrong
+            self._log(self._resource_id, "error", readable(f"{name}: {problem}"))
+            return
         text = traceback.format_exc()
         self._log(self._resource_id, "error", readable(f"{name}: …{text[-LOG_TEXT_LIMIT + 20 :]}"))

@@ -97,5 +97,7 @@ class TypeEnd:
             except OSError as cause:
                 self._problem = f"it cannot be ended by force: {cause}"
                 return False
-        self._log("warning", readable(f"it was ended by force: {self._problem}", LOG_TEXT_LIMIT))
-        return not self._type.manifest.changes_more
+        has_ended = not self._type.manifest.changes_more
+        done = "it was ended by force" if has_ended else "its processes were killed, but its other changes remain"
+        self._log("warning", readable(f"{done}: {self._problem}", LOG_TEXT_LIMIT))
+        return has_ended
