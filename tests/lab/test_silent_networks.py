@@ -153,26 +153,6 @@ def test_profile_changes_and_the_database_members_follow_while_clients_are_serve
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
-def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
-    """These types need prepared machines. A new lab ends the shared cluster, so this test is the last one."""
-    options = [*options_of(name, tmp_path), *(("--acceptable-loss", "any") if name == "redis" else ())]
-    with namespaced("silent") as scenario:
-        lab = scenario.lab
-        for machine in lab.plan.node_machines:
-            prepare(lab, machine, BY_TYPE[name].preparation)
-        scenario.cli(1, "group", "create", "g", "--preferred", "node1")
-        scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
-        scenario.cli(1, "group", "start", "g", "--wait")
-        kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
-        with frozen_by_a_silence(lab, kept, 8.0):
-            pass
-        until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")))
-        assert all(map(can_run, kept))
-        scenario.cli(1, "group", "move", "g", "--to", "node2", "--wait")
-
-
-@pytest.mark.soak
 @pytest.mark.timeout(300)
 def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_lease(cluster: Cluster) -> None:
     def used() -> set[str]:
@@ -195,3 +175,23 @@ def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_le
             assert heartbeats_missed() < 30
         finally:
             cluster.execute("node1", "nft", "delete table inet count")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
+def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
+    """These types need prepared machines. A new lab ends the shared cluster, so this test is the last one."""
+    options = [*options_of(name, tmp_path), *(("--acceptable-loss", "any") if name == "redis" else ())]
+    with namespaced("silent") as scenario:
+        lab = scenario.lab
+        for machine in lab.plan.node_machines:
+            prepare(lab, machine, BY_TYPE[name].preparation)
+        scenario.cli(1, "group", "create", "g", "--preferred", "node1")
+        scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
+        scenario.cli(1, "group", "start", "g", "--wait")
+        kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
+        with frozen_by_a_silence(lab, kept, 8.0):
+            pass
+        until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")))
+        assert all(map(can_run, kept))
+        scenario.cli(1, "group", "move", "g", "--to", "node2", "--wait")

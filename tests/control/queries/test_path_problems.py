@@ -44,6 +44,7 @@ def cluster(
     if joins:
         made.put(keys.join(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
     made.view.blocked_pairs = BlockedPairTimers().look(made.view, 0.0, limit_s=0.0)
+    assert not any(one.code.startswith("heartbeats_blocked") for one in path_problems(made.view, is_outdated=True))
     return made
 
 

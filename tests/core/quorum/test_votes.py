@@ -469,3 +469,11 @@ def test_five_voters_survive_three_losses_one_after_the_other_but_not_a_fourth()
     store.node(2, up=False)
     store.settle()
     assert not has_majority(store.voters, store.up)
+
+
+def test_warning_of_a_forced_quorum_stays_while_the_last_voter_could_start_alone() -> None:
+    store = Store(3)
+    store.change(forced_without=frozenset({4}), forced_by_voter=False)
+    assert next_vote_step(store.picture) is None
+    store.change(forced_without=frozenset({3}))
+    assert next_vote_step(store.picture) == ForgetForcedQuorum()

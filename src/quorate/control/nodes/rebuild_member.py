@@ -124,6 +124,8 @@ def member_problems(view: ClusterView) -> list[Problem]:
             found.append(error("store_members_disagree", where=where, node=name, difference=fact.data_difference))
         elif fact is not None and fact.slow_ms:
             found.append(warning("store_disk_slow", where=where, node=name, ms=fact.slow_ms))
+        if fact is not None and fact.lost_changes is not None:
+            found.append(fact.lost_changes)
         if fact is not None and fact.failed_tasks:
             found.append(task_problem(name, fact.failed_tasks))
         for disk in fact.full_disks if fact is not None else ():

@@ -22,9 +22,13 @@ from quorate.core.reasons import node_name, node_title
 from quorate.model.problems import Problem, error, warning
 
 
-def path_problems(view: ClusterView) -> list[Problem]:
-    """Return the problems of the paths between the nodes that are up."""
-    return [*_blocked_heartbeat_problems(view), *_large_packets(view), *_strict_filters(view), *duplicate_nodes(view)]
+def path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
+    """Return the problems of the paths between the nodes that are up.
+
+    In an outdated view, a node that was lost just before the majority looks like one behind a closed port.
+    """
+    blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
+    return [*blocked, *_large_packets(view), *_strict_filters(view), *duplicate_nodes(view)]
 
 
 def joining_problem(view: ClusterView, node: int) -> Problem | None:

@@ -189,7 +189,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += key_problems(view)
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())
-    found += path_problems(view)
+    found += path_problems(view, is_outdated=context.replica_age_s() >= SILENT_S)
     found += open_lease_question(view)
     found += _network_problems(view)
     for key, why in sorted((view.damaged | view.authority.damaged).items()):

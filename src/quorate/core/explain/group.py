@@ -33,6 +33,7 @@ from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
 from quorate.core.failover.first_data import CREATING, creates_first_data, waits_for_first_data
 from quorate.core.failover.limit import failover_limit, next_failover_s, reason_to_leave, recent_failovers
+from quorate.core.failover.lost_owner import wait_after_forming
 from quorate.core.failover.on_hold import BY_SETTING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
@@ -274,7 +275,12 @@ def _obstacles(
     if member is None or member.record.state != "up":
         sentences.append(f"its node {owner} is down")
         waits = missing_proof(view, group.id)
-        if waits is None:
+        delay = wait_after_forming(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
+        if waits is None and delay is not None and delay.next_check_s is not None:
+            left = time_span(delay.next_check_s - placement_state.wall_s)
+            sentences.append(f"it waits up to {left} for {node_name(view, delay.waits[0].node)}")
+            remedies.append(f"start it now: quorate group start {shlex.quote(name)}")
+        elif waits is None:
             _explain_placement(placement_state, group, sentences, remedies)
         else:
             sentences[-1] += f", and the group requires the proof {waits.required_level!r} that it has ended there"

@@ -38,10 +38,8 @@ def after_loss(
     wanted = wants_online(intent)
     cold = _cold(placement_state, group)
     by_hand = cold and _asked_since_forming(placement_state, group)
-    if cold and wanted and not by_hand:
-        waits = _awaited(placement_state, group, now, decision_time)
-        if waits is not None:
-            return waits
+    if wanted and (waits := wait_after_forming(placement_state, group, now, decision_time)) is not None:
+        return waits
     lost = Reason(code="owner_lost", node=now.owner, detail=_proof(placement_state, now.owner))
     started = cold and view.formed is not None and not view.formed.record.machine_kept_running
     refusal = stays_offline(placement_state, group, cold=started) if wanted and not by_hand else None
@@ -96,13 +94,18 @@ def _asked_since_forming(placement_state: PlacementState, group: GroupSpec) -> b
     return formed is not None and known is not None and known.revision > formed.revision
 
 
-def _awaited(
+def wait_after_forming(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Let the group wait for its preferred node or last owner if it may still come back (ClusterGroupWaitDelay)."""
     view = placement_state.view
     formed, cluster = view.formed, view.cluster
-    if formed is None or cluster is None:
+    if (
+        formed is None
+        or cluster is None
+        or not _cold(placement_state, group)
+        or _asked_since_forming(placement_state, group)
+    ):
         return None
     node = group.preferred_owners[0] if group.preferred_owners else now.owner
     delay_s: float = cluster.record.cluster_group_wait_delay_s

@@ -121,6 +121,8 @@ class VoteState(LocalValue):
     """
     dynamic: bool = True
     lower_priority: int = 0
+    forced_by_voter: bool = True
+    """See `ForcedQuorum.had_vote`."""
     forced_without: frozenset[int] | None = None
     """The voters that *force quorum* declared lost; None if quorum was not forced."""
 
@@ -244,7 +246,7 @@ def next_vote_step(vote_state: VoteState) -> VoteStep | None:
 def _force_step(vote_state: VoteState) -> VoteStep | None:
     """Keep the record of *force quorum* until a majority of the former voters is back (behaviours 02 §8.9)."""
     lost = vote_state.forced_without
-    if lost is None:
+    if lost is None or not (vote_state.forced_by_voter or lost - {QUORUM_VOTER} <= _up(vote_state)):
         return None
     former = lost | _voters(vote_state)
     return ForgetForcedQuorum() if has_majority(former, _voters(vote_state) & _up(vote_state)) else None

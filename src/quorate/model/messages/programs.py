@@ -15,12 +15,12 @@ PROBLEMS: Final[Messages] = {
         "current copy",
     ),
     "database_went_back": Message(
-        "the database lacks changes that this node had read by {at} (revision {revision}): the cluster "
+        "the database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
         "was started with the data of nodes that did not have these changes",
         cause="Changes can be lost after a forced quorum, or if a disk lost acknowledged data. The node keeps "
         "its copy of the newer data.",
-        remedy="to see the lost changes: quorate cluster restore {file!q} --preview; delete that file when you "
-        "do not need it any more",
+        remedy="to see the lost changes, run there: quorate cluster restore {file!q} --preview; delete that file "
+        "when you do not need it any more",
     ),
     "etcd_missing": Message(
         "no etcd binary was found",

@@ -93,3 +93,5 @@ class ForcedQuorum(Value, frozen=True, kw_only=True):
     node: int
     without: tuple[int, ...]
     """The voters that were declared lost. They include `QUORUM_VOTER` if the quorum resource was lost."""
+    had_vote: bool = True
+    """False if `node` had given up its vote. Any lost node may then have a majority by itself."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
+from quorate.model.problems import Problem
 
 DiskAge = Literal["", "older", "ahead"]
 """The age of a member's disk. `older`: the other members know later entries of this member. `ahead`: the disk has
@@ -52,3 +53,5 @@ class MemberFact(Value, frozen=True, kw_only=True):
     """The nearly full disks of the node. A node without a member reports them, too."""
     failed_tasks: dict[str, str] = {}
     """The background tasks of the node's service that have failed lately, each with the class of its error."""
+    lost_changes: Problem | None = None
+    """The problem that the database lacks changes which this node had read, for example after a forced quorum."""

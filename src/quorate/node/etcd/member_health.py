@@ -70,6 +70,7 @@ class MemberHealthTask:
         now: Callable[[], float] = boot_time_s,
         *,
         full_disks: Callable[[], tuple[FullDisk, ...]] = tuple,
+        lost_changes: Callable[[], Problem | None] = lambda: None,
     ) -> None:
         """Prepare the checks of the member.
 
@@ -86,6 +87,7 @@ class MemberHealthTask:
         self._ports = ports
         self._full_disks = full_disks
         self._now = now
+        self._lost_changes = lost_changes
         self._health = MemberHealth()
         self._measure_at = 0.0
         self._answers: tuple[int, ...] = ()
@@ -269,6 +271,7 @@ class MemberHealthTask:
             election_ms=self._election_ms(known.record.election_ms if known is not None else 0),
             full_disks=self._full_disks(),
             failed_tasks=self._context.supervisor.failures(),
+            lost_changes=self._lost_changes(),
         )
         if known is not None and known.record == fact:
             return

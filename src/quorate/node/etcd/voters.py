@@ -148,6 +148,7 @@ class VoterTask:
             record_open=self._record_open(),
             dynamic=spec.dynamic_votes,
             lower_priority=spec.lower_priority_node,
+            forced_by_voter=view.forced is None or view.forced.record.had_vote,
             forced_without=still_lost(view),
         )
 

@@ -40,13 +40,13 @@ class NodeProblems(LocalValue):
         """Return all present problems of this node."""
         background = self.background
         waits = None if self.context.is_up() else self.links.problem
-        silence = self._silence()
+        silence, reported = self._silence(), self.context.view.store_member_fact(self.context.node)
         found = (
             background.certificate.problem,
             self._clock() if silence is not None else None,
             silence,
             self._quorum_storage() if silence is not None else None,
-            background.local_copy.older_database,
+            None if reported and reported.lost_changes else background.local_copy.older_database,
             background.local_copy.problem,
             waits,
             self.light.problem(),

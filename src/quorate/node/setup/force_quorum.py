@@ -355,7 +355,7 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
             leader = CoordinatorRecord(node=coordinator.record.node, epoch=epoch)
             writes.append(Put(keys.COORDINATOR, encode(leader)))
         lost = (*(spec.node for spec in plan.lost), *((QUORUM_VOTER,) if plan.quorum_lost else ()))
-        forced = ForcedQuorum(at=at, author=author, node=plan.own.node, without=lost)
+        forced = ForcedQuorum(at=at, author=author, node=plan.own.node, without=lost, had_vote=bool(plan.own.votes))
         writes.append(Put(keys.FORCED, encode(forced)))
         guards = [Unchanged(keys.COORDINATOR, coordinator.revision)] if coordinator is not None else []
         committed = await store.commit(guards, writes, timeout_s=10.0)

@@ -118,9 +118,9 @@ class LocalCopyTask:
             return
         self._compared = True
         if self._archived is not None:
-            file, former = self._archived
+            (file, former), name = self._archived, self._context.identity.name
             self.older_database = error(
-                "database_went_back", where="store", at=former.at, revision=former.revision, file=file
+                "database_went_back", where=f"node.{name}", node=name, at=former.at, revision=former.revision, file=file
             )
             log.warning("copy", detail=self.older_database.what)
 
