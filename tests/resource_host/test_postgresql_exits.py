@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
 from real_nodes.postgresql_replicas import LIMIT_S, PORT, Replicas, ask, at, change, three_replicas, watch_until
 
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resources.postgresql import lag, server
-from quorate.resources.postgresql.crash import crash_in
+from quorate.resources.postgresql.crash import crash_in, find_crash
 from quorate.resources.postgresql.positions import LogState, read_primary
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
@@ -89,13 +90,20 @@ async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
 
 
 @pytest.mark.root
-@pytest.mark.parametrize(("victim", "kind"), [("client backend", "transient"), ("checkpointer", "general")])
+@pytest.mark.parametrize(
+    ("victim", "kind", "collects"),
+    [("client backend", "transient", False), ("client backend", "transient", True), ("checkpointer", "general", False)],
+)
 async def test_killed_query_is_named_and_does_not_count_against_the_node(
-    replicas: Replicas, victim: str, kind: str, monkeypatch: pytest.MonkeyPatch
+    replicas: Replicas, victim: str, kind: str, collects: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "OOM_SCORE_ADJ", 300)  # in a container, root may not be able to lower it
     await replicas[1].create()
     await replicas.promote(1, 1)
+    if collects:  # as in the packages for RHEL and SUSE
+        await ask(1, "ALTER SYSTEM SET logging_collector = on")
+        await replicas[1].terminate()
+        await replicas.promote(1, 1)
     context = replicas[1].context
     assert isinstance(context, MemoryContext)
     others = f"SELECT pid FROM pg_stat_activity WHERE backend_type = '{victim}' AND pid <> pg_backend_pid() LIMIT 1"
@@ -149,3 +157,13 @@ def test_crash_right_after_the_start_counts(online_s: float, kind: FailureKind) 
     online = phases.HostedResource(phases.Intervals(5.0, 60.0, 180.0), since_s=0.0, phase=phases.Phase.ONLINE)
     ending, _ = state_machine.step(online, phases.FailureReported(FailureKind.TRANSIENT, "killed"), online_s)
     assert ending.outcome.failure is kind
+
+
+async def test_collected_log_counts_only_since_the_last_start(tmp_path: Path) -> None:
+    assert await find_crash(tmp_path, tmp_path) is None
+    (tmp_path / "current_logfiles").write_text("stderr today.log\n")
+    killed = "LOG:  server process (PID 7) was terminated by signal 9: Killed\n"
+    ready = "LOG:  database system is ready to accept connections\n"
+    for text, has_crashed in ((killed + ready, False), (20_000 * ready + killed, True)):
+        (tmp_path / "today.log").write_text(text)
+        assert bool(await find_crash(tmp_path, tmp_path)) == has_crashed

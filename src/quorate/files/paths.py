@@ -151,6 +151,15 @@ def read_start(path: str, limit_bytes: int) -> bytes:
         return file.read(limit_bytes)
 
 
+def read_end(path: str, limit_bytes: int) -> bytes:
+    """Return the last `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
+    with locate_file(path) as location:
+        descriptor = open_regular(location.folder, location.name, os.O_RDONLY)
+    with os.fdopen(descriptor, "rb") as file:
+        file.seek(max(0, os.fstat(descriptor).st_size - limit_bytes))
+        return file.read(limit_bytes)
+
+
 def other_writers(folder: int, name: str = ".") -> str:
     """Return who beside root can write to an open folder, or to a file in it. Return "" for nobody. Raises OSError."""
     status = os.stat(name, dir_fd=folder, follow_symlinks=False)

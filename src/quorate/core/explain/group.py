@@ -280,6 +280,7 @@ def _obstacles(
             left = time_span(delay.next_check_s - placement_state.wall_s)
             sentences.append(f"it waits up to {left} for {node_name(view, delay.waits[0].node)}")
             remedies.append(f"start it now: quorate group start {shlex.quote(name)}")
+            remedies += steps_to_bring_node_up(view, delay.waits[0].node, placement_state.wall_s)
         elif waits is None:
             _explain_placement(placement_state, group, sentences, remedies)
         else:

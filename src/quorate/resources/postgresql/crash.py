@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
+from functools import partial
 from pathlib import Path
 from typing import Final
 
+from quorate.files.paths import read_end
 from quorate.resources.postgresql.server import CRASH_MESSAGE
 from quorate.sdk.files import SmallFile
 from quorate.sdk.resource_type import Failure, ResourceProblem
@@ -20,13 +23,26 @@ _CAUSES: Final = {
     b"11": ", a segmentation fault",
 }
 """The signals that a query can cause. Signal 6 follows a PANIC, which is mostly a fault of the disk."""
+LOG_END_BYTES: Final = 256 * 1024
+_LOG_FILE: Final = re.compile(rb"[a-z]+ ([^\n\0]+)")
 
 
-async def find_crash(folder: Path) -> tuple[Failure, str] | None:
+async def find_crash(folder: Path, data: Path) -> tuple[Failure, str] | None:
     """Return the failure if a signal has killed a process of the server since its start."""
+    log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):
-        return await SmallFile("the log").read(str(folder / CRASH_MESSAGE), 1000, crash_in)
+        found = await log.read(str(folder / CRASH_MESSAGE), 1000, crash_in)
+        return found or await log.read(str(data / "current_logfiles"), 4096, partial(_collected_crash, data))
     return None
+
+
+def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
+    """Search the file of `logging_collector`, which gets all messages instead of the cluster. Raises OSError."""
+    if (named := _LOG_FILE.match(names)) is None:
+        return None
+    end = read_end(str(data / os.fsdecode(named[1])), LOG_END_BYTES)
+    lines = end.rpartition(b"database system is ready to accept")[2].splitlines()
+    return next(filter(None, (crash_in(line[:1000]) for line in lines if b"terminated by signal" in line)), None)
 
 
 def crash_in(line: bytes) -> tuple[Failure, str] | None:

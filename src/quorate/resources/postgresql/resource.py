@@ -13,6 +13,7 @@ import asyncio
 import contextlib
 from collections.abc import Mapping
 from functools import partial
+from pathlib import Path
 from typing import ClassVar, Final
 
 from quorate.model.base import replace
@@ -575,8 +576,8 @@ class Postgresql(ReplicatedType):
         try:
             await self._check_server()
         except ResourceFailed:
-            if crash := await find_crash(self._folders.run):  # the server is about to end
-                self.context.report_failure(*crash)
+            if crash := await find_crash(self._folders.run, Path(self._server.settings.data_folder)):
+                self.context.report_failure(*crash)  # the server is about to end
             raise
         return True
 
@@ -594,7 +595,7 @@ class Postgresql(ReplicatedType):
             self._disk.react(has_successor=bool(counted))
 
     async def _report_end(self) -> None:
-        kind, why = await find_crash(self._folders.run) or ("general", "")
+        kind, why = await find_crash(self._folders.run, Path(self._server.settings.data_folder)) or ("general", "")
         if self._is_primary:
             self.context.report_failure(kind, why or "PostgreSQL has ended; its messages are in the cluster log")
 
