@@ -83,3 +83,14 @@ def test_failing_stop_holds_only_its_own_group_and_the_status_names_the_reboot(t
         cluster.execute(node, "umount", kept)
         until("the node joins again", lambda: cluster.lease(node).incarnation_hash != incarnation)
         until("the agent runs again", lambda: bool(holders(cluster, f"test -L {kept}/link")))
+
+
+def test_running_agent_learns_of_a_disk_in_another_group(three_machines: Cluster) -> None:
+    cluster, is_without_disk = three_machines, "grep -qrs 'may_use_disk.:false' /run/quorate/hosts"
+    with agent(cluster, "node2", *SYMLINK):
+        assert holders(cluster, is_without_disk) == ["node2"]
+        cluster.scenario.cli(1, "group", "create", "files")
+        settings = ("--set", "device=server:/export", "--set", "mount_point=/srv/files", "--set", "file_system=nfs")
+        cluster.scenario.cli(1, "resource", "create", "mount", "--group", "files", "--type", "file_system", *settings)
+        until("its stop is no proof by itself any more", lambda: not holders(cluster, is_without_disk))
+        cluster.scenario.cli(1, "group", "destroy", "files", "--yes")

@@ -17,6 +17,20 @@ ALLOWED = {
     **dict.fromkeys(("cli/", "start.py", "lab/", "demo/"), "a person runs it"),
 }
 STARTS = re.compile(r"subprocess\.(run|call|check_\w+|Popen)|asyncio\.create_subprocess_\w+|os\.(exec|spawn)[lv]p?")
+CHANGES = re.compile(r'preexec_fn|os\.(nice|setpriority|set\w*uid)\(|--reuid|/oom_score_adj"\)')
+MAY_CHANGE = {
+    "runtime/process_setup.py": "it chooses identity and priority",
+    **dict.fromkeys(("adapters/process/", "resources/postgresql/trial.py"), "the properties of a resource choose"),
+    **dict.fromkeys(
+        (
+            "node/hardening.py",
+            "node/sentinel/process_rights.py",
+            "resource_host/node_check.py",
+            "resources/probe_server.py",
+        ),
+        "a process changes only itself",
+    ),
+}
 
 
 def inheriting(source: str) -> Iterator[int]:
@@ -48,3 +62,8 @@ def test_every_child_process_gets_a_chosen_environment() -> None:
 @pytest.mark.parametrize("code", ["f({**os.environ})", "os.environ.copy()", "subprocess.run(a)", "os.execv(a, b)"])
 def test_inherited_environment_is_found(code: str) -> None:
     assert list(inheriting(code)) == [1]
+
+
+def test_no_further_module_chooses_the_identity_or_priority_of_a_process() -> None:
+    found = (str(path.relative_to(SOURCE)) for path in SOURCE.rglob("*.py") if CHANGES.search(path.read_text()))
+    assert [name for name in found if not name.startswith(tuple(MAY_CHANGE))] == [], "use process_setup.launch_prefix"

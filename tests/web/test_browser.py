@@ -305,6 +305,7 @@ async def test_typed_text_survives_the_end_of_the_session(window: Window) -> Non
     await dialog.get_by_label("Priority").fill("3000")
     await dialog.get_by_label("Reason").fill("it matters")
     await expect(dialog.locator("code")).to_contain_text("priority=3000")  # nobody has left the field
+    await expect(dialog.locator("code")).to_contain_text("it matters")  # a late preview would open the sign-in page
     for session in list(window.world.view.sessions):
         await run(window.world, lambda view, context, session=session: end_session(view, session, context))  # type: ignore[misc]
     await dialog.locator("button[value=it]").click()

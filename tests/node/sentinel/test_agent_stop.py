@@ -45,9 +45,10 @@ class Node:
     def start(self, type_name: str, stop: str, timeout_ms: int = 60_000, *, may_use_disk: bool = False) -> None:
         (self.folder / "change").touch()
         (self.folder / "stop").write_text(stop)
-        spec = Open("r", type_name, "link", {"at": str(self.folder)}, may_use_disk=may_use_disk)
+        spec = Open("r", type_name, "link", {"at": str(self.folder)}, may_use_disk=False)
         notes = StartNotes(self.paths.start_notes, self.paths.hosts, "shared")
         notes.write(spec, 1, changes_more=True)
+        notes.update(replace(spec, may_use_disk=may_use_disk), set())  # the disk is added later, and removed again
         notes.update(replace(spec, properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})
 
     def has_ended(self) -> bool:
@@ -115,4 +116,4 @@ def test_stop_is_no_proof_if_the_agent_may_have_lost_its_files_with_a_disk(tmp_p
     node = Node(tmp_path)
     node.start(type_name, "rm change", may_use_disk=True)
     assert not node.attempt()
-    assert "a disk of its group" in node.log
+    assert "a disk of the cluster" in node.log

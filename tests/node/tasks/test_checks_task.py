@@ -56,6 +56,10 @@ async def test_one_target_is_enough_and_a_command_that_hangs_has_failed() -> Non
     assert "this node has no user" in await problem_of("command:/bin/true", user="no-such-user")
 
 
+async def test_command_finds_the_programs_of_the_administrator() -> None:
+    assert await problem_of("command:/bin/grep -q /usr/local/bin /proc/self/environ") == ""
+
+
 async def test_http_target_fails_with_an_error_status() -> None:
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
