@@ -20,6 +20,7 @@ STARTS = re.compile(r"subprocess\.(run|call|check_\w+|Popen)|asyncio\.create_sub
 CHANGES = re.compile(r'preexec_fn|os\.(nice|setpriority|set\w*uid)\(|--reuid|/oom_score_adj"\)')
 MAY_CHANGE = {
     "runtime/process_setup.py": "it chooses identity and priority",
+    "demo/": "a person runs it",
     **dict.fromkeys(("adapters/process/", "resources/postgresql/trial.py"), "the properties of a resource choose"),
     **dict.fromkeys(
         (
