@@ -187,3 +187,37 @@ def test_node_with_a_hanging_disk_waits_for_the_reports_of_others_before_its_res
     assert not loop.membership.gives_up
     site.wait(2.0)
     assert loop.membership.gives_up
+
+
+def test_group_on_a_node_that_fails_its_check_tries_a_repaired_node_again() -> None:
+    site = running(groups=1)
+    (owner,) = owners(site)
+    others = [node.host for number, node in site.nodes.items() if number != owner]
+    for host in others:
+        host.set_broken("g1", is_broken=True)
+    Gateway(site).lose(owner, site.now + 2.0)
+    site.wait(20.0)
+    for host in others:
+        host.set_broken("g1", is_broken=False)
+    site.wait(1.0)
+    assert site.nodes[owner].host.serves("g1")
+    for _ in range(3):
+        site.skip(600.0)
+        site.wait(1.0)
+    assert any(host.serves("g1") for host in others)
+
+
+def test_quarantine_ends_for_a_missing_vote_and_does_not_return_with_a_clean_reboot() -> None:
+    site = running(groups=1)
+    for _ in range(3):
+        site.nodes[3].sentinel.die()
+        site.wait(2.0)
+    assert status(site, 1).nodes[2].state == "in_quarantine"
+    site.put(f"{keys.SPEC_NODE}3", replace(site.records().nodes[3].record, votes=0))  # as after a forced quorum
+    site.wait(1.0)
+    assert status(site, 1).nodes[2].state == "up"
+    site.put(f"{keys.SPEC_NODE}3", replace(site.records().nodes[3].record, votes=1))
+    assert site.shut_down(3)
+    site.nodes[3].power_on()
+    site.wait(2.0)
+    assert status(site, 1).nodes[2].state == "up"

@@ -5,18 +5,22 @@ None of them may go first. So after a failure, the coordinator moves all of them
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable
+from typing import Final
 
 from quorate.core.checks import check_rank
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
+from quorate.core.failover.limit import next_try_s
 from quorate.core.failover.maintenance import in_maintenance
 from quorate.core.placement.choose import objection
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
 
+RECHECK_S: Final = 30.0
 Leave = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
 """Decides if a group leaves its owner. The second argument has the nodes to which it must not go."""
 
@@ -36,12 +40,14 @@ def with_companions(
         node
         for node in state.able
         for other in bound
-        if objection(state, other, node) or not (is_down or _is_as_good(state, other, node))
+        if objection(state, other, node) or not (is_down or _is_as_good(state, other, node, time))
     )
     demand = sum((Counter(other.demand) for other in bound), Counter(group.demand))
     result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), closed)
-    if result is None or not result.decisions:
-        return result
+    if result is None or not result.decisions:  # a change of a companion alone starts no decision about this group
+        waiting = result or DecisionResult()
+        due_s = min(waiting.next_check_s or math.inf, time.wall_s + RECHECK_S)
+        return replace(waiting, next_check_s=due_s) if closed else result
     to, decisions = result.decisions[0].assignment.to, list(result.decisions)
     for other in bound:
         own = view.assignments[other.id].record
@@ -73,7 +79,8 @@ def _follows(state: PlacementState, group: GroupSpec) -> bool:
     return group.affinity_enforced and now.phase == "run" and state.view.owner_is_up(now) and not stays
 
 
-def _is_as_good(state: PlacementState, group: GroupSpec, node: int) -> bool:
+def _is_as_good(state: PlacementState, group: GroupSpec, node: int, time: DecisionTime) -> bool:
     view, now = state.view, state.view.assignments[group.id].record
     has_failed = Reason(code="failed_there", node=node, detail=incarnation_of(view, node)) in now.no_failback_to
-    return not has_failed and check_rank(view, group, node) <= check_rank(view, group, now.owner)
+    pauses = has_failed and time.wall_s < next_try_s(view, group, now, time)
+    return not pauses and check_rank(view, group, node) <= check_rank(view, group, now.owner)

@@ -6,12 +6,14 @@ nodes lose their gateway, nothing moves, although they notice the loss at differ
 
 from __future__ import annotations
 
+import math
 from functools import partial
 
 from quorate.core.checks import check_obstacle, failed_reports, gains, is_confirmed
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.companions import with_companions
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
+from quorate.core.failover.limit import next_try_s
 from quorate.core.placement.choose import choose, place
 from quorate.core.placement.filters import BY_OTHERS
 from quorate.core.placement.state import PlacementState
@@ -41,9 +43,11 @@ def _leave(
 ) -> DecisionResult | None:
     view = placement_state.view
     failed = failed_reports(view, group, now.owner)
-    # A group that came here although the check had failed does not go back to the nodes on which it could not run.
+    # A group that came here although the check had failed returns only after a pause to where it could not run.
     since = min(known.record.failing_since_revision for known in failed.values())
-    failures = now.no_failback_to if view.assignments[group.id].revision > since else ()
+    retry_s = next_try_s(view, group, now, decision_time)
+    pauses = view.assignments[group.id].revision > since and decision_time.wall_s < retry_s
+    failures = now.no_failback_to if pauses else ()
     tried = tuple(
         one for one in failures if one.code == "failed_there" and one.detail == incarnation_of(view, one.node)
     )
@@ -53,7 +57,8 @@ def _leave(
     if best is None:
         obstacles = (*tried, *(one for one in placement.against if one.code in BY_OTHERS))
         waits = [one for one in obstacles if gains(view, group, now.owner, one.node)]
-        return DecisionResult(waits=(why, *waits)) if waits else None
+        ends_s = retry_s if tried and retry_s < math.inf else None
+        return DecisionResult(waits=(why, *waits), next_check_s=ends_s) if waits else None
     why, *more = gains(view, group, now.owner, best.node)
     # The best node is awaited. Otherwise the node that answers first would get all groups.
     for gain in (why, *more):

@@ -65,3 +65,8 @@ def failover_pause_s(view: ClusterView, group: GroupSpec, before: int = PAUSES_K
         math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_pause_s(one, before) for one in critical
     )
     return max([FIRST_RETRY_S, *pauses_s])
+
+
+def next_try_s(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> float:
+    """Return the wall time from which a failed check may move the group to nodes on which the group has failed."""
+    return time.as_past(now.at_s) + failover_pause_s(view, group)

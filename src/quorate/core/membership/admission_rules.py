@@ -16,7 +16,8 @@ from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.membership.quarantine import is_uncounted, quarantine
 from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.votes import has_majority
+from quorate.core.quorum.outlook import quorum_status
+from quorate.core.quorum.votes import LIGHT_VOTERS, has_majority
 from quorate.model.resources.workload import GroupSpec, Reason, wants_online
 
 
@@ -48,8 +49,20 @@ def is_needed(view: ClusterView, node: int, wall_s: float) -> bool:
     voters = view.authority.voters
     if node in voters and not has_majority(voters, view.voters_up() - {node}):
         return True
+    if node not in voters and _lacks_vote_of(view, node):
+        return True
     wanted = (known.record for group, known in view.stored_groups.items() if wants_online(view.intent(group)))
     return any(_is_down_without(view, group, node, wall_s) for group in wanted)
+
+
+def _lacks_vote_of(view: ClusterView, node: int) -> bool:
+    """Return True if the node would get a vote, and the loss of one more voter would end the majority.
+
+    Only a node that is up gets a vote, and after that loss nobody could admit it.
+    """
+    voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
+    has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_VOTERS)
+    return bool(has_room and known and known.record.weight) and len(view.voters_up()) <= quorum_status(view).needed
 
 
 def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: float) -> bool:

@@ -139,6 +139,8 @@ def quarantine(view: ClusterView, node: int, wall_s: float) -> Quarantine | None
     limit, failures = threshold(view), failures_of(view, node).failures
     if not limit or not failures or view.cluster is None:
         return None
+    if (member := view.authority.members.get(node)) is not None and member.record.proof == "released":
+        return None  # it was admitted after these failures, and has worked until its clean stop
     newest = max(failures)
     count = sum(1 for at in failures if newest - at < PERIOD_S)
     duration_s = view.cluster.record.quarantine_duration_s

@@ -148,7 +148,8 @@ REASONS: Final[Messages] = {
     ),
     "failed_there": Message(
         "the group failed on {node}, which has not restarted since then",
-        cause="The group does not return to this node by itself, because it would probably fail again.",
+        cause="The group does not fail back to this node, because it would probably fail again. If its own node fails "
+        "a check, it tries this node again after `retry_period_on_failure_ms`.",
     ),
     "failover_limit": Message(
         "the group has reached its limit of failovers ({detail:NUMBER})",

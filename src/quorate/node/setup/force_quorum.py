@@ -35,6 +35,7 @@ from quorate.adapters.kernel.routes import Routes
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
+from quorate.core.membership.quarantine import failures_of
 from quorate.files.paths import flush_folder
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
@@ -342,7 +343,9 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
                     boot_id=record.boot_id,
                     at_s=at_s,
                 )
-                writes.append(Put(keys.member(node), encode(down)))
+                # It may have stopped cleanly after these data were written, so this is no failure of the node.
+                counted = replace(failures_of(view, node), last_counted=record.incarnation)
+                writes += [Put(keys.member(node), encode(down)), Put(f"{keys.NODE_FAILURES}{node}", encode(counted))]
         if plan.quorum_lost or plan.light_lost or view.quorum_spec.votes:
             former = view.quorum_spec
             new_quorum_spec = replace(
