@@ -20,7 +20,7 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceFlags
 from quorate.schema.objects import ClusterStatus
 
-ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174, 695917909, 695919659)
+ONCE_FAILED = (0, 1, 2, 3, 5, 12, 25, 34, 36, 40, 45, 920, 1174, 424471550, 424471692, 424472835, 695917909, 695919659)
 NEW_SEEDS, BATCHES = 2000, 20
 
 

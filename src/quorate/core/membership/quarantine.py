@@ -122,9 +122,12 @@ def failure_count_transaction(
         recent = _recent_failures(view, node, wall_s)
         expulsions = failures_of(view, node).expulsions
         is_victim = peer_of(member.record) in outage.victims
-        if not is_back(view, node) and not (is_victim and node in outage.heard):
+        # The heartbeat about the end of a clean stop can arrive before the record of its beginning.
+        has_stopped = member.record.proof == "ended" and view.node_intent(node).stopping
+        guards.append(guard(f"{keys.INTENT_NODE}{node}", view.node_intents.get(node)))
+        if not (has_stopped or is_back(view, node) or (is_victim and node in outage.heard)):
             expulsions = (*expulsions, wall_s)[-FAILURES_KEPT:]
-        failures = failures_of(view, node).failures if is_victim else (*recent, wall_s)[-FAILURES_KEPT:]
+        failures = failures_of(view, node).failures if is_victim or has_stopped else (*recent, wall_s)[-FAILURES_KEPT:]
         made = NodeFailures(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
         guards.append(guard(key, known))
         guards += [Unchanged(keys.member(node), member.revision), *view.authority.listing(node)]

@@ -217,8 +217,8 @@ class RecoveryChecker:
         site, node = self._site, self._site.nodes[int(name[-1])]
         if node.powered:
             node.power_off()
-            site.wait(2.0)  # the walk back from the machine
-            site.at(site.now + 1.0, node.power_on)
+            site.at(site.now + 3.0, node.power_on)
+        site.wait(2.0)  # the walk back from the machine; a jump of the clocks lets no report of paths age
         loop = site.nodes[reader.node].service.loop
         report = loop.sentinel_report if loop else None
         heard = frozenset(one.peer.node for one in report.heard if not one.silent) if report else frozenset[int]()
