@@ -17,6 +17,7 @@ from quorate.adapters.fencing import InstalledAgents
 from quorate.model.problems import Refused
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
+from quorate.node.config.settings import load, password_problem
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import NICE, can_raise_priority, raise_priority, use_for_object_stores
@@ -125,3 +126,12 @@ def test_a_command_reaches_object_stores_through_the_proxy_of_the_node(monkeypat
     use_for_object_stores(Proxy("http://node.example:2"))
     assert getproxies()["https"] == "http://node.example:2"
     assert "169.254.169.254" in getproxies()["no"]
+
+
+@pytest.mark.parametrize(
+    ("user", "mode", "warns"), [("me:word@", 0o644, True), ("me:word@", 0o600, False), ("", 0o644, False)]
+)
+def test_readable_password_of_the_proxy_is_noticed(tmp_path: Path, user: str, mode: int, warns: bool) -> None:
+    (file := tmp_path / "node.toml").write_text(f'proxy = "http://{user}proxy:3128"')
+    file.chmod(mode)
+    assert bool(password_problem(load(file), file, "n1")) == warns

@@ -58,7 +58,8 @@ def test_a_value_of_the_wrong_type_is_refused_with_an_example(key: str, value: o
     with pytest.raises(Refused) as refused:
         check({key: value}, "node.toml")
     codes = {problem.code: problem for problem in refused.value.problems}
-    assert repr(getattr(Settings(), key)) in codes["setting_ill_typed"].remedy
+    example = tomllib.loads(codes["setting_ill_typed"].remedy.replace("give a value like", f"{key} ="))
+    assert type(example[key]) is type(getattr(Settings(), key))
 
 
 @pytest.mark.parametrize(

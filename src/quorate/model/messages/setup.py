@@ -107,6 +107,11 @@ PROBLEMS: Final[Messages] = {
         cause="Programs disagree about wildcards and ports in this list. A domain includes its subdomains.",
         remedy='write it like this: no_proxy = "example.org,10.0.0.0/8"',
     ),
+    "proxy_password_readable": Message(
+        "every user of {node!n} can read the password of the proxy",
+        cause="The setting `proxy` has a password, and the mode of node.toml lets others read the file.",
+        remedy="run there: chmod 600 {file!q}",
+    ),
     "proxy_form": Message(
         "the setting proxy is not the URL of an HTTP proxy",
         cause="The URL has the form `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`.",

@@ -6,8 +6,10 @@ all of them are reported together. `cluster create` and `node join` write a new 
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
+import stat
 import tomllib
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_network
@@ -17,7 +19,7 @@ from typing import Final
 import msgspec
 
 from quorate.model.base import Value
-from quorate.model.problems import Problem, Refused, error, quoted, similar_name
+from quorate.model.problems import Problem, Refused, error, quoted, similar_name, warning
 
 
 class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -119,7 +121,7 @@ def check(raw: dict[str, object], where: str) -> Settings:
         try:
             good[key] = msgspec.convert(value, fields[key].type, strict=True)
         except msgspec.ValidationError as problem:
-            example = repr(fields[key].default)
+            example = '"text"' if fields[key].type is str else _toml(fields[key].default)
             problems.append(
                 error("setting_ill_typed", where=f"{where}: {key}", setting=key, problem=problem, example=example)
             )
@@ -154,6 +156,14 @@ def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
         except ValueError:
             if not re.fullmatch(r"[\w.-]+", entry, re.ASCII):
                 yield error("proxy_bypass_form", where=f"{where}: no_proxy", entry=quoted(entry))
+
+
+def password_problem(settings: Settings, path: Path, node: str) -> Problem | None:
+    """Return a warning if every user can read the password of the proxy in the file at `path`."""
+    with contextlib.suppress(OSError):
+        if "@" in settings.proxy and path.stat().st_mode & stat.S_IROTH:
+            return warning("proxy_password_readable", where=f"node.{node}", node=node, file=path)
+    return None
 
 
 def settings_text(chosen: Mapping[str, int | str | float | bool]) -> str:

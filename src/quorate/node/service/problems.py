@@ -15,6 +15,7 @@ from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.store_member import MemberFact
 from quorate.model.versions import OWN_SOFTWARE
+from quorate.node.config.settings import password_problem
 from quorate.node.context import NodeContext
 from quorate.node.keys.certificate_renewal import clock_problem
 from quorate.node.quorum.light_witness import LightWitnessTask
@@ -57,6 +58,7 @@ class NodeProblems(LocalValue):
             self._older_release(),
             self.listeners.console_problem(),
             self._failed_tasks(),
+            password_problem(self.context.settings, self.context.file_paths.settings, self.context.identity.name),
         )
         return (
             *replaced_node_problems(self.context),
