@@ -59,11 +59,12 @@ def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() ->
         force_as_told(lab, asked=1, on=2)
         until_voting(lab, 1, 2)
         until_served(cluster, "node1", "node2")
+        until_status_says(lab, 1, "forced the quorum")
         began_s = boot_time_s()
         start(lab, 3)
         until_voting(lab, 1, 2, 3)
         assert cluster.owners_since(began_s) == []
-        until_status_says(lab, 3, "the database lacks changes that this node had read")
+        until_status_says(lab, 1, "the database lacks changes that node3 had read")
         lab.power_off(2)  # the new members must have all data themselves
         cluster.until_state("node2", "down", "node1")
         until_served(cluster, "node1", "node3")
