@@ -118,3 +118,14 @@ async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_
             node.connection.order(replace(first, mode="release"))
             await node.until(lambda status: not status.controls_storage)
             assert (await Directory(folder, limit_s=20.0).evidence()).locked, "the member can still write"
+
+
+async def test_member_that_the_cluster_has_replaced_makes_way_for_the_new_one(tmp_path: Path) -> None:
+    """A learner that is removed while it starts never learns of that, so its process does not end."""
+    folder, file_paths = await used_storage(tmp_path)
+    (folder / "member/a1").mkdir()
+    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"))
+    async with running(file_paths, first) as node:
+        await node.until(lambda status: status.runs)
+        node.connection.order(replace(first, member="b2"))
+        await node.until(lambda status: status.lacks_data and not status.runs)

@@ -72,6 +72,8 @@ class QuorumMember:
         self._process: asyncio.subprocess.Process | None = None
         self._watch: asyncio.Task[None] | None = None
         self._started_at = 0.0
+        self.name = ""
+        """The member that was started last."""
         self.ran_s = 0.0
         """How long the last process of the member ran, in seconds."""
 
@@ -86,7 +88,7 @@ class QuorumMember:
         The member inherits the descriptors, and the kernel kills the member when the storage process ends.
         """
         words = [word.replace(DATA_FOLDER, str(folder)) for word in argv]
-        self._started_at = boot_time_s()
+        self._started_at, self.name = boot_time_s(), folder.name
         self._process = await start_owned(words, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
@@ -210,6 +212,9 @@ class QuorumStorageProcess:
         if self._member.running and self._server.storage_status.authorities != order.authorities:
             _log("the database member of the quorum resource is restarted, so that it accepts the new keys")
             await self._end_member(storage_control, 0.0)  # etcd can hang when it is asked to end; a kill loses no data
+        if self._member.running and order.member not in {"", self._member.name}:
+            _log("the database member of the quorum resource is ended: the cluster has replaced it")
+            await self._end_member(storage_control, 0.0)  # if it was removed while it started, it never learns of that
         self._check_member_process(storage_control)
         if self._data_in_doubt(storage_control, order):
             await self._check_data(storage_control, order)
