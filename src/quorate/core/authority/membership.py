@@ -261,7 +261,9 @@ class Membership:
         suspicion = me.record.suspicion if me is not None and self.is_up(view) else None
         must_leave = suspicion is not None and suspicion.must_leave
         if me is not None and self.is_up(view) and self._keeps_others_from_forming(context, me):
-            self._write_own_end(context, me, "lease_over")
+            self.give_up()  # a sentinel that has stood still can report an expired lease before it has revoked it
+            if self._order.end_all and context.sentinel_follows(self._order.serial):
+                self._write_own_end(context, me, "lease_over")
         if self.leaving or must_leave or (self.gives_up and self.is_up(view)):
             if ended and self.is_up(view) and me is not None:
                 self._write_own_end(context, me, "released" if self.leaving else "ended")
