@@ -73,7 +73,7 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             context.processes = {"etcd": os.getpid()}
             context.file_paths.store.mkdir(parents=True)
             age = MemberAge(context, no_copy, listed)
-            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: False, lambda: clock[0])
+            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
             assert watch.trusted
             watch.process(os.getpid())
             assert not watch.trusted, "it was started with this service, or after it"
@@ -139,7 +139,7 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
             context.urls, context.processes, context.report = {1: own}, {"etcd": os.getpid()}, REPORT
             context.file_paths.store.mkdir(parents=True)
             age = MemberAge(context, no_copy, listed)
-            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: False, lambda: clock[0])
+            watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
 
             async def is_asked() -> bool:
                 """Check once. Each answer of the member, except the first one, causes a message to the sentinel."""
@@ -170,7 +170,7 @@ async def test_log_from_before_the_start_of_the_node_explains_no_failure(
         context.file_paths.log.mkdir(parents=True)
         (context.file_paths.log / "etcd.log").write_text("failed to read: unexpected EOF\n")
         age = MemberAge(context, no_copy, listed)
-        watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: False, lambda: clock[0])
+        watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
         await watch.check()
         (context.file_paths.log / "etcd.log").write_text(f"failed to read: unexpected EOF\n{new_line}")
         clock[0] += 60.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.leftovers import disk_resources, found_elsewhere, may_use_disk, resources_to_search
+from quorate.core.leftovers import found_elsewhere, may_use_disk, resources_to_search
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.maintenance import Maintenance
@@ -47,7 +47,7 @@ def test_report_of_a_node_counts_only_while_the_resource_should_not_run_there(cl
 
 @pytest.mark.parametrize(("kind", "own"), [("file_system", True), ("ocf:heartbeat:Filesystem", False)])
 def test_agent_may_use_the_disk_of_any_group_even_without_a_dependency(cluster: Cluster, kind: str, own: bool) -> None:
-    assert not may_use_disk(cluster.view, "g", disk_resources(cluster.view))
+    assert not may_use_disk(cluster.view, "g")
     cluster.group("files")
     cluster.resource("mount", "files", type=kind)
-    assert [may_use_disk(cluster.view, group, disk_resources(cluster.view)) for group in ("files", "g")] == [own, True]
+    assert [may_use_disk(cluster.view, group) for group in ("files", "g")] == [own, True]

@@ -29,12 +29,13 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
     )
 
 
-def may_use_disk(view: ClusterView, group: str, disks: frozenset[str]) -> bool:
-    """Return True if one of the `disks` can go before the agents of the group have stopped.
+def may_use_disk(view: ClusterView, group: str) -> bool:
+    """Return True if a disk can be removed before the agents of the group have stopped.
 
     An agent can use the files of any group. Only the agents of its own group stop in order with it.
     """
-    return not disks <= {own for own, spec in view.resources_of.get(group, {}).items() if is_agent(spec.type)}
+    agents = {own for own, spec in view.resources_of.get(group, {}).items() if is_agent(spec.type)}
+    return not disk_resources(view) <= agents
 
 
 def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:

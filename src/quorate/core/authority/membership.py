@@ -162,7 +162,7 @@ class Membership:
 
     @property
     def replaced_nodes(self) -> frozenset[int]:
-        """The nodes that keep this one from forming, because they may still run groups from before a forced quorum."""
+        """The nodes that may still run groups from before a forced quorum. This node forms no cluster meanwhile."""
         return self._duties.formation.replaced_nodes
 
     @property

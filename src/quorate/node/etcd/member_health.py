@@ -66,15 +66,14 @@ class MemberHealthTask:
         age: MemberAge,
         ports: PortCheck,
         trust_changed: Callable[[], None],
-        has_read_more: Callable[[], bool],
+        lost_changes: Callable[[], Problem | None],
         now: Callable[[], float] = boot_time_s,
         *,
         full_disks: Callable[[], tuple[FullDisk, ...]] = tuple,
-        lost_changes: Callable[[], Problem | None] = lambda: None,
     ) -> None:
         """Prepare the checks of the member.
 
-        `has_read_more` returns True if this node has read changes that the database lacks now.
+        `lost_changes` returns a problem if this node has read changes that the database lacks now.
         """
         self._context = context
         self._view = context.view
@@ -83,7 +82,6 @@ class MemberHealthTask:
         self._etcd_client = context.etcd_client
         self._trust_changed = trust_changed
         self._age = age
-        self._has_read_more = has_read_more
         self._ports = ports
         self._full_disks = full_disks
         self._now = now
@@ -160,7 +158,7 @@ class MemberHealthTask:
         file_paths = self._context.file_paths
         size = await in_thread(_size, self._log)
         self._silent_from = size if self._silent_from is None else min(size, self._silent_from)
-        if not self._health.fails(self._now()) or self._has_read_more() or self._age.damage:
+        if not self._health.fails(self._now()) or self._lost_changes() or self._age.damage:
             return
         if not (file_paths.store / member_name(self._node)).exists():
             self._age.damaged("its data directory is missing")
@@ -298,7 +296,7 @@ class MemberHealthTask:
     def _disk_age(self) -> DiskAge:
         if isinstance(self._age.stopped, OlderLog):
             return "older"
-        return "ahead" if isinstance(self._age.stopped, LogAhead) or self._has_read_more() else ""
+        return "ahead" if isinstance(self._age.stopped, LogAhead) or self._lost_changes() else ""
 
 
 def election_ms_of(pid: int) -> int:

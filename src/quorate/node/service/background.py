@@ -127,8 +127,7 @@ class BackgroundTasks:
             self.member_age,
             self.ports,
             peers.use_endpoints,
-            lambda: self.local_copy.older_database is not None,
-            lost_changes=lambda: self.local_copy.older_database,
+            lambda: self.local_copy.older_database,
             full_disks=lambda: self.disk_space.full,
         )
         self.peer_reachability = PeerReachabilityTask(context)

@@ -29,7 +29,7 @@ def abandon_replaced_database(context: NodeContext) -> bool:
 
 
 def replaced_node_problems(context: NodeContext) -> list[Problem]:
-    """Return an error for each node that has not given up: it has version 1.0, or a resource does not stop there."""
+    """Return an error for each node that may still run groups from before a forced quorum."""
     nodes = {one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()) if one.up}
     nodes |= set() if context.is_up() else context.membership.replaced_nodes
     names = (spec.name for spec in context.nodes() if spec.node in nodes)

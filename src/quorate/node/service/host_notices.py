@@ -36,7 +36,6 @@ class HostNotices:
         self._connections = connections
         self._connection = connection
         self._known: dict[str, ResourceSpec] = {}
-        self._disks = frozenset[str]()
 
     def related_names(self, spec: ResourceSpec) -> RelatedNames:
         """Return the names of the objects that belong to the resource."""
@@ -56,7 +55,7 @@ class HostNotices:
             in alternatives({own: one.depends_on for own, one in view.resources_of.get(spec.group, {}).items()}),
             node_number=self._decisions.node,
             replicas={owner.name: owner.fabric_address for owner in owners},
-            may_use_disk=not is_agent(spec.type) or may_use_disk(view, spec.group, disk_resources(view)),
+            may_use_disk=not is_agent(spec.type) or may_use_disk(view, spec.group),
         )
 
     def node_name(self, node: int) -> str:
@@ -96,10 +95,9 @@ class HostNotices:
         if touched is None or not set(own_names).isdisjoint(touched := tuple(touched)):
             yield from self._known.keys() | view.resources.keys()
             return
-        if any(key.startswith(keys.SPEC_RESOURCE) or key.endswith("/units") for key in touched):
-            former, self._disks = self._disks, disk_resources(view)
-            if not self._disks <= former:
-                yield from (own for own, known in view.stored_resources.items() if is_agent(known.record.type))
+        specs = {key.removeprefix(keys.SPEC_RESOURCE) for key in touched if key.startswith(keys.SPEC_RESOURCE)}
+        if any(key.endswith("/units") for key in touched) or (specs and specs & disk_resources(view)):
+            yield from (own for own, known in view.stored_resources.items() if is_agent(known.record.type))
         for key in touched:
             if key.startswith(keys.SPEC_RESOURCE):
                 yield key.removeprefix(keys.SPEC_RESOURCE)

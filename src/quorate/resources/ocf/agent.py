@@ -105,7 +105,7 @@ NEED_NO_DISK: Final = frozenset(ADDRESS_PARAMETERS) | {
     f"heartbeat:{name}"
     for name in ("IPsrcaddr", "MailTo", "Route", "SendArp", "iface-bridge", "iface-macvlan", "iface-vlan", "symlink")
 }
-"""The agents whose `stop` works without the disks of the cluster, by their code or parameters (resource-agents 4.12).
+"""The agents whose `stop` needs no file on a disk of the cluster (resource-agents 4.12).
 
 Others can take a missing file for a stopped service: without its XML file, VirtualDomain leaves the machine running.
 """
