@@ -278,7 +278,7 @@ def _obstacles(
         delay = wait_after_forming(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
         if waits is None and delay is not None and delay.next_check_s is not None:
             left = time_span(delay.next_check_s - placement_state.wall_s)
-            sentences.append(f"it waits up to {left} for {node_name(view, delay.waits[0].node)}")
+            sentences.append(f"it waits up to {left}")
             remedies.append(f"start it now: quorate group start {shlex.quote(name)}")
             remedies += steps_to_bring_node_up(view, delay.waits[0].node, placement_state.wall_s)
         elif waits is None:
