@@ -1,4 +1,4 @@
-"""A small data file of etcd, for tests without etcd."""
+"""A small data file and a small log of etcd, for tests without etcd."""
 
 from __future__ import annotations
 
@@ -36,3 +36,12 @@ def write_data_file(data_dir: Path, applied: int) -> Path:
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(b"".join(page.ljust(PAGE, b"\0") for page in pages))
     return path
+
+
+def write_log(data_dir: Path, member: int, last_entry: int) -> None:
+    """Write a log of etcd with one entry: each record has a length, a kind (field 1) and data (field 3)."""
+    data = {1: bytes([0x08, *member.to_bytes(2, "big")]), 2: bytes([0x18, last_entry])}
+    records = [bytes([0x08, kind, 0x1A, len(content)]) + content for kind, content in data.items()]
+    folder = data_dir / "member" / "wal"
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "0.wal").write_bytes(b"".join(len(one).to_bytes(8, "little") + one for one in records) + bytes(8))

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from in_memory.data_files import write_data_file
+from in_memory.data_files import write_data_file, write_log
 from in_memory.task_context import REPORT, GivenContext
 from msgspec import structs
 
@@ -91,15 +91,6 @@ async def test_member_is_stopped_if_the_database_no_longer_lists_its_id(
     await age.check()
     assert is_stopped(age) != runs
     assert ("a removed database member" in age.problem()) != runs
-
-
-def write_log(data_dir: Path, member: int, last_entry: int) -> None:
-    """Write a log of etcd with one entry: each record has a length, a kind (field 1) and data (field 3)."""
-    data = {1: bytes([0x08, *member.to_bytes(2, "big")]), 2: bytes([0x18, last_entry])}
-    records = [bytes([0x08, kind, 0x1A, len(content)]) + content for kind, content in data.items()]
-    folder = data_dir / "member" / "wal"
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / "0.wal").write_bytes(b"".join(len(one).to_bytes(8, "little") + one for one in records) + bytes(8))
 
 
 @pytest.mark.parametrize("last_entry", [7, 6])

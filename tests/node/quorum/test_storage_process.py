@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
+from in_memory.data_files import write_data_file, write_log
 
 from quorate.adapters.quorum_storage.directory import Directory
 from quorate.model.base import encode, replace
@@ -129,3 +130,34 @@ async def test_member_that_the_cluster_has_replaced_makes_way_for_the_new_one(tm
         await node.until(lambda status: status.runs)
         node.connection.order(replace(first, member="b2"))
         await node.until(lambda status: status.lacks_data and not status.runs)
+
+
+@pytest.mark.parametrize(("applied", "code"), [(7, ""), (8, "quorum_member_missing")])
+async def test_member_does_not_start_if_its_data_are_newer_than_its_log(
+    tmp_path: Path, applied: int, code: str
+) -> None:
+    """Such files were copied while the member ran. It has forgotten entries that it has acknowledged."""
+    folder, file_paths = await used_storage(tmp_path)
+    write_log(folder / "member/a1", 0xA101, 7)
+    write_data_file(folder / "member/a1", applied)
+    first = replace(order(folder, known=True), member="a1", may_create=True, argv=("sleep", "600"))
+    async with running(file_paths, first) as node:
+        status = await node.until(lambda status: status.runs or status.lacks_data)
+        assert (status.runs, status.code) == (not code, code)
+        node.connection.order(replace(first, member="b2"))
+        await node.until(lambda status: status.runs and not status.lacks_data)
+
+
+async def test_node_renews_its_claim_while_it_reads_the_log(tmp_path: Path) -> None:
+    folder, file_paths = await used_storage(tmp_path)
+    (folder / "member/a1/member/wal").mkdir(parents=True)
+    os.mkfifo(slow_log := folder / "member/a1/member/wal/0.wal")
+    first = replace(order(folder, known=True), member="a1", argv=("sleep", "600"))
+    observer = Directory(folder, limit_s=20.0)
+    async with running(file_paths, first) as node, asyncio.timeout(60):
+        with await in_thread(slow_log.open, "wb"):
+            before = (await observer.evidence()).claim
+            while (await observer.evidence()).claim == before:  # noqa: ASYNC110 - a storage sends no events
+                await asyncio.sleep(0.05)
+            assert not (await node.until(lambda status: status.controls_storage)).runs
+        await node.until(lambda status: status.runs)

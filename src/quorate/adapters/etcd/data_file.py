@@ -2,12 +2,14 @@
 
 The file `member/snap/db` has the format of bbolt, version 2, in every release of etcd 3. It is a tree of pages, whose
 root lists the buckets. Only its first two pages have a checksum.
+
+The file is not mapped into memory: on a storage that hangs, a page fault would stop all threads of the process.
 """
 
 from __future__ import annotations
 
 import contextlib
-import mmap
+import os
 import shutil
 import struct
 from collections.abc import Iterator
@@ -43,7 +45,7 @@ def data_file(data_dir: Path) -> Path:
 def read_applied_entry(data_dir: Path) -> int:
     """Return the number of the last log entry whose changes are in the data file. Raises UnreadableData."""
     with _opened(data_file(data_dir)) as tree:
-        return int(_NUMBER.unpack_from(tree.content, tree.values(tree.bucket(b"meta"))[_APPLIED])[0])
+        return tree.unpack(_NUMBER, tree.values(tree.bucket(b"meta"))[_APPLIED])[0]
 
 
 def is_newer_than_log(data_dir: Path) -> bool:
@@ -67,35 +69,39 @@ def copy_for_new_cluster(source: Path, target: Path) -> None:
     with _opened(path, write=True) as tree:
         for name in tree.buckets.keys() & {b"members", b"members_removed", b"alarm"}:
             at = tree.bucket(name)
-            number, _, _, further = _PAGE.unpack_from(tree.content, at)
-            _PAGE.pack_into(tree.content, at, number, _LEAF, 0, further)
+            number, _, _, further = tree.unpack(_PAGE, at)
+            os.pwrite(tree.descriptor, _PAGE.pack(number, _LEAF, 0, further), at)
         meta = tree.values(tree.bucket(b"meta"))
-        _NUMBER.pack_into(tree.content, meta[_APPLIED], 0)
+        os.pwrite(tree.descriptor, _NUMBER.pack(0), meta[_APPLIED])
         if b"term" in meta:  # since etcd 3.5
-            _NUMBER.pack_into(tree.content, meta[b"term"], 1)
-        tree.content.flush()
+            os.pwrite(tree.descriptor, _NUMBER.pack(1), meta[b"term"])
+        os.fsync(tree.descriptor)
     flush_folder(path.parent)
 
 
 class _Tree:
     """Finds offsets in a data file, as of its newest complete transaction."""
 
-    def __init__(self, content: mmap.mmap) -> None:
-        self.content = content
-        self._page_size: int = _META.unpack_from(content, _PAGE.size)[2]
+    def __init__(self, descriptor: int) -> None:
+        self.descriptor = descriptor
+        self._page_size = self.unpack(_META, _PAGE.size)[2]
         _, root = max(self._transactions())
         self.buckets = self.values(root * self._page_size)
 
+    def unpack(self, layout: struct.Struct, at: int) -> tuple[int, ...]:
+        """Return the numbers at this offset."""
+        return layout.unpack(os.pread(self.descriptor, layout.size, at))
+
     def _transactions(self) -> Iterator[tuple[int, int]]:
         for at in (_PAGE.size, self._page_size + _PAGE.size):
-            magic, version, _, root, transaction = _META.unpack_from(self.content, at)
-            (checksum,) = _CHECKSUM.unpack_from(self.content, at + _META.size)
-            if (magic, version) == _FORMAT and checksum == _fnv1a(self.content[at : at + _META.size]):
+            magic, version, _, root, transaction = self.unpack(_META, at)
+            (checksum,) = self.unpack(_CHECKSUM, at + _META.size)
+            if (magic, version) == _FORMAT and checksum == _fnv1a(os.pread(self.descriptor, _META.size, at)):
                 yield transaction, root
 
     def bucket(self, name: bytes) -> int:
         """Return the offset of a bucket's root page. A small bucket has it inline."""
-        root: int = _BUCKET.unpack_from(self.content, self.buckets[name])[0]
+        root = self.unpack(_BUCKET, self.buckets[name])[0]
         return root * self._page_size or self.buckets[name] + _BUCKET.size
 
     def values(self, root: int) -> dict[bytes, int]:
@@ -104,28 +110,27 @@ class _Tree:
         pages, seen = [root], set[int]()
         while pages:
             page = pages.pop()
-            _, kind, count, _ = _PAGE.unpack_from(self.content, page)
+            _, kind, count, _ = self.unpack(_PAGE, page)
             if page in seen or kind not in {_BRANCH, _LEAF}:
                 raise ValueError(f"bad page at offset {page}")
             seen.add(page)
             for index in range(count):
                 at = page + _PAGE.size + index * _LEAF_ELEMENT.size
                 if kind == _BRANCH:
-                    pages.append(_BRANCH_ELEMENT.unpack_from(self.content, at)[0] * self._page_size)
+                    pages.append(self.unpack(_BRANCH_ELEMENT, at)[0] * self._page_size)
                     continue
-                distance, key_size, _ = _LEAF_ELEMENT.unpack_from(self.content, at)
+                distance, key_size, _ = self.unpack(_LEAF_ELEMENT, at)
                 if key_size > self._page_size:
                     raise ValueError(f"bad key at offset {at}")
-                found[self.content[at + distance : at + distance + key_size]] = at + distance + key_size
+                found[os.pread(self.descriptor, key_size, at + distance)] = at + distance + key_size
         return found
 
 
 @contextlib.contextmanager
 def _opened(path: Path, *, write: bool = False) -> Iterator[_Tree]:
-    access = mmap.ACCESS_WRITE if write else mmap.ACCESS_READ
     try:
-        with path.open("r+b" if write else "rb") as file, mmap.mmap(file.fileno(), 0, access=access) as content:
-            yield _Tree(content)
+        with path.open("r+b" if write else "rb") as file:
+            yield _Tree(file.fileno())
     except (OSError, ValueError, KeyError, OverflowError, struct.error) as problem:
         raise UnreadableData(f"the data file is missing or damaged ({problem})") from problem
 

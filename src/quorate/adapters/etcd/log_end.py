@@ -8,23 +8,23 @@ with zeros, so a length of zero marks the end of the log.
 
 from __future__ import annotations
 
-import mmap
 import struct
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Annotated, BinaryIO, Final
 
 from quorate.adapters.etcd.protobuf import Message, decode
 from quorate.model.quorum.member_log import MemberLog
 
 _LENGTH: Final = struct.Struct("<Q")
-_METADATA, _ENTRY, _SNAPSHOT = 1, 2, 5
+_METADATA, _ENTRY, _SNAPSHOT = b"\x08\x01", b"\x08\x02", b"\x08\x05"
+"""The first bytes of a record: its first field is its kind."""
+_FILE_SIZE: Final = 64_000_000
 _SIZE_MASK: Final = (1 << 56) - 1
 _PADDED: Final = 1 << 63
 
 
 class _Record(Message, frozen=True):
-    kind: Annotated[int, 1] = 0
     data: Annotated[bytes, 3] = b""
 
 
@@ -59,30 +59,29 @@ def read_log_end(data_dir: Path) -> MemberLog | None:
 
 def _end_of(path: Path) -> MemberLog | None:
     """Return the member's id and the newest entry in one file of the log. The entry is 0 if the file has none yet."""
-    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
-        record_slices = list(_records(content))
-        first = (decode(content[record_slice], _Record) for record_slice in record_slices[:3])
-        metadata = next((record.data for record in first if record.kind == _METADATA), b"")
-        member = decode(metadata, _Metadata).member
-        last_entry = 0
-        for record_slice in reversed(record_slices):
-            record = decode(content[record_slice], _Record)
-            if record.kind == _ENTRY:  # a later entry replaces one with the same number that had no majority
-                last_entry = max(last_entry, decode(record.data, _Entry).number)
-                break
-            if record.kind == _SNAPSHOT:
-                last_entry = max(last_entry, decode(record.data, _Snapshot).last_entry)
-    return MemberLog(f"{member:x}", last_entry) if member else None
+    newest: dict[bytes, bytes] = {}  # a later entry replaces one with the same number that had no majority
+    received = 0
+    with path.open("rb") as file:
+        if not file.peek(1):
+            raise ValueError(f"{path.name} is empty")
+        for record in _records(file):
+            newest[kind := record[:2]] = record
+            if kind == _SNAPSHOT:
+                received = max(received, decode(decode(record, _Record).data, _Snapshot).last_entry)
+    data = {kind: decode(record, _Record).data for kind, record in newest.items()}
+    member = decode(data.get(_METADATA, b""), _Metadata).member
+    written = decode(data.get(_ENTRY, b""), _Entry).number
+    return MemberLog(f"{member:x}", max(written, received)) if member else None
 
 
-def _records(content: mmap.mmap) -> Iterator[slice]:
-    """Yield the place of every record in a file. Leave out a last record that a power failure has cut off."""
-    at, end = 0, len(content) - _LENGTH.size
-    while at <= end:
-        (field,) = _LENGTH.unpack_from(content, at)
+def _records(file: BinaryIO) -> Iterator[bytes]:
+    """Yield every record of a file. Leave out a last record that a power failure has cut off."""
+    while len(length := file.read(_LENGTH.size)) == _LENGTH.size:
+        (field,) = _LENGTH.unpack(length)
         size = field & _SIZE_MASK
-        at += _LENGTH.size
-        if not size or at + size > len(content):
+        if not 0 < size < _FILE_SIZE:
             return
-        yield slice(at, at + size)
-        at += size + (field >> 56 & 0x7 if field & _PADDED else 0)
+        padded = file.read(size + (field >> 56 & 0x7 if field & _PADDED else 0))
+        if len(padded) < size:
+            return
+        yield padded[:size]

@@ -139,9 +139,9 @@ PROBLEMS: Final[Messages] = {
         remedy="if the disk has no data that you need, format it on one node: mkfs.ext4 {path}",
     ),
     "quorum_member_missing": Message(
-        "the data of the quorum resource are missing on {path}, so it cannot vote",
-        cause="The node controls the quorum storage, but the folder of the database member is not there. A member that "
-        "has voted never starts again with empty data.",
+        "the data of the quorum resource are missing on {path}, or incomplete, so it cannot vote",
+        cause="The node controls the quorum storage, but the folder of the database member is not there, or "
+        "it was copied while the member ran. A member that has voted never starts again without all its data.",
         remedy="start all nodes. If they have a majority, the cluster creates the data again. If a node is lost for "
         "good: quorate cluster start --force-quorum",
     ),

@@ -23,6 +23,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.etcd.data_file import is_newer_than_log
 from quorate.adapters.quorum_storage.opening import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
@@ -145,6 +146,9 @@ class QuorumStorageProcess:
         """True if the storage had the member's data at the last check. None if that is unknown."""
         self._checked_member = ""
         self._check_data_at = 0.0
+        self._comparison: asyncio.Task[bool] | None = None
+        """Compares the member's data file with its log. That can take longer than a renewal of the claim may wait."""
+        self._can_run = False
 
     async def run(self) -> None:
         """Carry out orders until SIGTERM. Then end the member, release the quorum storage, and return."""
@@ -157,6 +161,7 @@ class QuorumStorageProcess:
                 self._take_order()
                 await self._step()
         finally:
+            self._forget_check()
             await self._member.end(limit_s=MEMBER_LIMIT_S)
             await self._server.stop()
 
@@ -174,6 +179,8 @@ class QuorumStorageProcess:
         if order is None:
             return
         former = self._order
+        if former is not None and former.may_create != order.may_create:
+            self._check_data_at = 0.0
         same = former is not None and (former.kind, former.path, former.profile) == (
             order.kind,
             order.path,
@@ -218,7 +225,7 @@ class QuorumStorageProcess:
         self._check_member_process(storage_control)
         if self._data_in_doubt(storage_control, order):
             await self._check_data(storage_control, order)
-        storage_control.can_run = bool(order.member) and (self._has_data is True or self._may_create(order))
+        storage_control.can_run = self._can_run
         now = boot_time_s()
         match storage_control.step(now, self._lease_until()):
             case ReadClaim():
@@ -339,14 +346,35 @@ class QuorumStorageProcess:
             self._has_data, self._checked_member = await self._control.has_member(order.member), order.member
         except StorageLost as lost:
             storage_control.lost()
-            self._has_data = None
+            self._forget_check()
             self._report_loss(lost)
             return
-        if self._has_data or self._may_create(order):
+        if not self._has_data:
+            self._can_run = self._may_create(order)
+        elif (comparison := self._compare_once(Path(self._control.data_dir) / order.member)).done():
+            self._can_run = not comparison.result()
+        else:
+            return
+        if self._can_run:
             self._forget_missing_data()
         else:
             missing = error("quorum_member_missing", path=order.path)
             self._update_status(lacks_data=True, code=missing.code, problem=missing.what, remedy=missing.remedy)
+
+    def _compare_once(self, folder: Path) -> asyncio.Task[bool]:
+        def check_again(_: object) -> None:
+            self._check_data_at = 0.0
+            self._wake()
+
+        if self._comparison is None:
+            self._comparison = start_task(in_thread(is_newer_than_log, folder), "comparison of data and log")
+            self._comparison.add_done_callback(check_again)
+        return self._comparison
+
+    def _forget_check(self) -> None:
+        if self._comparison is not None:
+            self._comparison.cancel()
+        self._has_data, self._comparison, self._can_run = None, None, False
 
     def _forget_missing_data(self) -> None:
         if self._server.storage_status.code == "quorum_member_missing":
@@ -357,7 +385,8 @@ class QuorumStorageProcess:
         assert self._control is not None
         _log(f"this node releases the quorum storage: {reason}")
         await self._control.give_up(for_good=order.retired)
-        self._control, self._has_data = None, None
+        self._control = None
+        self._forget_check()
         storage_control.control_released(boot_time_s())
         self._forget_missing_data()
         self._report_no_control()
@@ -378,6 +407,7 @@ class QuorumStorageProcess:
             try:
                 await self._write_note()
             except OSError as problem:
+                self._forget_check()
                 storage_control.ended(boot_time_s(), after_s=0.0)
                 self._update_status(
                     code="quorum_note_not_written", problem=str(problem), remedy="free disk space on this node"
@@ -385,7 +415,7 @@ class QuorumStorageProcess:
                 return
         await self._member.start(order.argv, folder, self._control.descriptors)
         storage_control.started()
-        self._has_data = None  # the member may be creating its data now
+        self._forget_check()  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)
 
     async def _end_member(self, storage_control: StorageControl, limit_s: float) -> None:
@@ -407,7 +437,7 @@ class QuorumStorageProcess:
             storage_control.ended(boot_time_s(), after_s=self._member.ran_s)
             self._update_status(runs=False)
         if order is not None and order.member != self._checked_member:
-            self._has_data = None
+            self._forget_check()
             self._forget_missing_data()
 
     def _report_loss(self, lost: StorageLost, remedy: str = "wait: the node tries again by itself") -> None:
