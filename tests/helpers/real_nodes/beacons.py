@@ -32,7 +32,10 @@ for step in itertools.count():
     line = f"{{group}} {{os.uname().nodename[4:]}} {{run}} {{step}}\\n".encode()
     for file in files:
         os.write(file, line)
-    test.sendto(line, {_ADDRESS})
+    try:
+        test.sendto(line, {_ADDRESS})
+    except OSError:  # systemd-networkd removes the node's own addresses for a moment when it restarts
+        pass
     time.sleep({STEP_S})
 """
 
