@@ -10,7 +10,7 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from quorate.model.secret_mask import MaskedStream, SecretMask, shortened
+from quorate.model.secret_mask import MaskedStream, SecretMask, complete_lines
 from quorate.model.secret_rule import IN_URL, is_secret_name, secret_parts, secrets_in_text
 
 
@@ -61,10 +61,15 @@ def test_secret_is_hidden_in_the_forms_that_libraries_print() -> None:
             assert len(mask.hide(encode(user + data).decode())) <= len(b64encode(user) + b"***")
 
 
-def test_piece_of_a_secret_at_a_cut_is_hidden() -> None:
-    mask = SecretMask(["correct-horse"])
-    assert mask.hide(shortened("sent correct-horse", 15) + "; restarted") == "sent ***…; restarted"
-    assert mask.hide("start: …t-horse was sent") == "start: …*** was sent"
+@pytest.mark.parametrize("limit", range(5, 25))
+def test_cut_neither_shows_a_piece_of_a_secret_nor_confirms_a_guess(limit: int) -> None:
+    mask, other = SecretMask(["CORRECT HORSE"]), SecretMask(["another secret"])
+    assert mask.hide_and_shorten("sent CORRECT HORSE today", limit).islower()
+    data = b"one\nsent CORRECT HORSE today\ntwo"
+    assert complete_lines(data[:limit], limit) == "one\n…"
+    assert complete_lines(data[-limit:], limit, keeps_end=True) == "…two"
+    for guess in ("sent CORRECT… today", "sent …HORSE today", "sent CORRECT HORS? today"):
+        assert mask.hide_and_shorten(guess, limit) == other.hide_and_shorten(guess, limit)
 
 
 def test_output_is_the_same_however_it_is_divided() -> None:

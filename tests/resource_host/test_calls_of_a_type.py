@@ -22,7 +22,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceType
-from quorate.wire.host_channel import ControlAnswer, OfflineReason, Open, ReportedState
+from quorate.wire.host_channel import ControlAnswer, LogRecord, OfflineReason, Open, ReportedState
 
 
 class Watched(ResourceType):
@@ -151,7 +151,9 @@ async def test_log_line_of_a_resource_type_is_cut_after_500_characters() -> None
     watcher = Watcher()
     watcher.control("say", "x" * 501)
     await watcher.until(lambda: bool(watcher.answers))
-    assert watcher.resource_host.logged == [("r", "x" * 499 + "…")]
+    ((resource, text),) = watcher.resource_host.logged
+    sent = watcher.resource_host.known_secrets.hide_in_report(LogRecord(resource, "info", text, 0.0))
+    assert sent == LogRecord("r", "info", "x" * 499 + "…", 0.0)
 
 
 @pytest.mark.parametrize("value", [["PIN"], "PIN=hush", [1]])

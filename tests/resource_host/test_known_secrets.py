@@ -98,6 +98,14 @@ def test_program_cannot_test_guesses_of_the_secret_of_another_resource(host: Hos
 
 
 @pytest.mark.root
+def test_client_cannot_test_the_beginning_of_the_secret_of_a_resource(host: HostUnderTest) -> None:
+    service = host.connect()
+    script = 'echo correct…; printf "%492scorrect-guess\\nend\\n"; exec sleep 999'
+    bring_online(service, program(script, "correct-horse"))
+    assert [line.strip() for line in lines_until(service, "end")] == ["correct…", "correct…", "end"]
+
+
+@pytest.mark.root
 def test_former_secret_is_hidden_in_the_result_of_a_health_check(host: HostUnderTest) -> None:
     service = host.connect()
     bring_online(service, program("exec sleep 999", "correct-horse"))

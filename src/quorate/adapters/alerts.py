@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 from quorate.files.path_rights import RUN_REMEDY, command_problem
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import encode
-from quorate.model.secret_mask import CUT, SecretMask
+from quorate.model.secret_mask import SecretMask, complete_lines
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
@@ -147,7 +147,7 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         return f"no answer within {LIMIT_S:g} s" if problem.is_late else _short(str(problem), secrets)
     if 200 <= answer.status < 300:
         return ""
-    text = answer.content.decode(errors="replace") + CUT * (len(answer.content) == MOST_BYTES)
+    text = complete_lines(answer.content, MOST_BYTES)
     return _short(_with_detail(f"status {answer.status}", text), secrets)
 
 

@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.files.path_rights import command_problem
 from quorate.model.fencing import RESERVED, is_agent
-from quorate.model.secret_mask import CUT, SecretMask
+from quorate.model.secret_mask import SecretMask, complete_lines
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.fencing import AgentAnswer
 from quorate.runtime.child_programs import ChildProgram
@@ -90,5 +90,5 @@ def end_of_output(printed: bytes, inputs: Mapping[str, str]) -> str:
     Any parameter can be a secret, and agents print their parameters.
     """
     values = [value for name, value in inputs.items() if name not in RESERVED]
-    text = CUT * (len(printed) >= MAX_OUTPUT_BYTES) + printed.decode(errors="replace")
+    text = complete_lines(printed, MAX_OUTPUT_BYTES, keeps_end=True)
     return " ".join(SecretMask(secret_parts(values)).hide(text).split())[-MAX_REPORTED_CHARACTERS:]

@@ -1,6 +1,9 @@
 """Hide secrets in texts, and in the output of programs (decision 0227).
 
 A mask protects against programs that print a secret by mistake. A program that wants to reveal its secret can do so.
+Only complete secrets are hidden. If a beginning were hidden, a client that gets text into a log could guess a secret
+letter by letter. So a text is masked first and shortened afterwards, or it is cut only between lines.
+
 The process helper loads this module, so this module uses only Python's standard library.
 """
 
@@ -14,8 +17,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 HIDDEN: Final = b"***"
-CUT: Final = "…"
-"""Marks where a text was shortened. A piece of a secret beside this mark is hidden, too."""
 LONG_BYTES: Final = 4
 """Secrets of this length are hidden wherever they occur.
 
@@ -30,21 +31,18 @@ class SecretMask:
         """`parts` come from `secret_rule.secret_parts`. Each of them has only one line."""
         self.parts = tuple(dict.fromkeys(parts))
         self._forms = sorted({form for part in self.parts for form in _forms(part) if len(form) > 1})
-        self._reversed_forms = sorted(form[::-1] for form in self._forms)
         self._longest = max(map(len, self._forms), default=0)
 
     def hide(self, text: str) -> str:
         """Return the text without the secrets."""
         if not self._forms or not text:
             return text
-        pieces = MaskedStream(self).feed(text.encode(errors="replace"), is_last=True).split(CUT.encode())
-        for at in range(len(pieces) - 1):
-            before, after = pieces[at], pieces[at + 1]
-            if (size := self.open_end(before)) >= LONG_BYTES:
-                pieces[at] = before[:-size] + HIDDEN
-            if (size := _longest_beginning(after[: self._longest][::-1], self._reversed_forms)) >= LONG_BYTES:
-                pieces[at + 1] = HIDDEN + after[size:]
-        return CUT.encode().join(pieces).decode(errors="replace")
+        return MaskedStream(self).feed(text.encode(errors="replace"), is_last=True).decode(errors="replace")
+
+    def hide_and_shorten(self, text: str, limit: int) -> str:
+        """Return the beginning of the text without the secrets, with at most `limit` characters."""
+        hidden = self.hide(text)
+        return hidden if len(hidden) <= limit else hidden[: limit - 1] + "…"
 
     def open_end(self, data: bytes) -> int:
         """Return how many bytes at the end of the data could be the beginning of a secret."""
@@ -91,9 +89,15 @@ class MaskedStream:
         return b"".join(pieces)
 
 
-def shortened(text: str, limit: int) -> str:
-    """Return the beginning of a text, with at most `limit` characters. A cut is marked, so that a mask can find it."""
-    return text if len(text) <= limit else text[: limit - 1] + CUT
+def complete_lines(data: bytes, limit: int, *, keeps_end: bool = False) -> str:
+    """Return output of which at most `limit` bytes were read, without the line that this limit has divided.
+
+    That line can have a piece of a secret. With `keeps_end`, the data are the end of the output.
+    """
+    if len(data) < limit:
+        return data.decode(errors="replace")
+    kept = data.partition(b"\n")[2] if keeps_end else data[: data.rfind(b"\n") + 1]
+    return ("…{}" if keeps_end else "{}…").format(kept.decode(errors="replace"))
 
 
 def _longest_beginning(data: bytes, forms: Sequence[bytes]) -> int:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import io
 import os
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final, assert_never
 
 from quorate.model.base import replace
@@ -22,6 +23,10 @@ if TYPE_CHECKING:
 
 KEPT_VALUES: Final = 4
 """How many values of one property are hidden. A program can still have a former value."""
+LOG_TEXT_LIMIT: Final = 500
+"""The longest text of a log line from a resource type, in characters (behaviours 04 §4)."""
+DETAIL_LIMIT: Final = 2000
+"""The longest text about the state of a resource, in characters."""
 _NOTHING: Final = SecretMask()
 
 
@@ -58,20 +63,21 @@ class KnownSecrets:
         return text
 
     def hide_in_report(self, report: channel.Report) -> channel.Report:
-        """Return a report without secrets in its texts for people."""
+        """Return a report without secrets in its texts for people, which are then shortened."""
         match report:
             case channel.State():
                 return self._hide_in_state(report)
             case channel.InventoryReport():
                 return replace(report, states=tuple(map(self._hide_in_state, report.states)))
             case channel.LogRecord():
-                return replace(report, text=self.mask_of(report.resource_id).hide(report.text))
+                return replace(report, text=self._shown(report.resource_id, report.text, LOG_TEXT_LIMIT))
             case channel.ReplicaReport():
-                hide = self.mask_of(report.resource_id).hide
-                details = replace(report.details, stall=hide(report.details.stall))
+                hide = partial(self._shown, report.resource_id)
+                texts = {name: hide(getattr(report.details, name)) for name in ("stall", "progress", "start_fault")}
+                details = replace(report.details, **texts)
                 return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():
-                return replace(report, detail=self.mask_of(report.resource_id).hide(report.detail))
+                return replace(report, detail=self._shown(report.resource_id, report.detail))
             case channel.ControlAnswer() | channel.RequestToCluster():
                 return report  # an answer does not name its resource, so it passes `hide_in_answer`; requests are data
             case _ as unreachable:
@@ -81,15 +87,16 @@ class KnownSecrets:
         """Return the answer of a resource without secrets in its problem, and in a body that is a text."""
         hide = self.mask_of(resource_id).hide
         body = hide(answer.body) if isinstance(answer.body, str) else answer.body
-        return replace(answer, body=body, problem=hide(answer.problem))
+        return replace(answer, body=body, problem=self._shown(resource_id, answer.problem))
 
     def _hide_in_state(self, state: channel.State) -> channel.State:
-        mask = self.mask_of(state.resource_id)
-        if mask is _NOTHING:
-            return state
-        check = state.check and replace(state.check, problem=mask.hide(state.check.problem))
-        detail, locked, found = map(mask.hide, (state.detail, state.locked, state.found))
-        return replace(state, detail=detail, locked=locked, found=found, check=check)
+        hide = partial(self._shown, state.resource_id)
+        check = state.check and replace(state.check, problem=hide(state.check.problem))
+        found = hide(state.found, LOG_TEXT_LIMIT)
+        return replace(state, detail=hide(state.detail), locked=hide(state.locked), found=found, check=check)
+
+    def _shown(self, resource_id: str, text: str, limit: int = DETAIL_LIMIT) -> str:
+        return self.mask_of(resource_id).hide_and_shorten(text, limit)
 
     def standard_error(self) -> io.TextIOWrapper:
         """Return a stream to the log of this process that hides all secrets, for tracebacks and `print` in a type."""

@@ -17,6 +17,7 @@ from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.holdings import HoldingsClient
@@ -94,13 +95,17 @@ async def _answer(question: NodeQuestion) -> NodeAnswer:
         checks = (*checks, *path_checks(kind.manifest.properties, question.properties))
         return NodeAnswer(checks=tuple(map(_limited, checks[:MOST_CHECKS])))
     except UnknownType as problem:
-        return NodeAnswer(unusable=readable(problem, TEXT_LIMIT))
+        return NodeAnswer(unusable=_short(problem))
     except Exception as problem:  # noqa: BLE001 - the code of the type can raise anything
-        return NodeAnswer(unusable=readable(f"its check has failed: {readable(problem)}", TEXT_LIMIT))
+        return NodeAnswer(unusable=_short(f"its check has failed: {readable(problem)}"))
+
+
+def _short(what: object) -> str:
+    return SecretMask().hide_and_shorten(readable(what), TEXT_LIMIT)  # the check of a node gets no secrets
 
 
 def _limited(check: NodeCheck) -> NodeCheck:
-    return replace(check, words=readable(check.words, TEXT_LIMIT), reason=readable(check.reason, TEXT_LIMIT))
+    return replace(check, words=_short(check.words), reason=_short(check.reason))
 
 
 def main() -> None:

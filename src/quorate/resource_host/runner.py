@@ -28,7 +28,6 @@ from quorate.adapters.process.launcher import Launcher
 from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
-from quorate.model.secret_mask import shortened
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
@@ -46,7 +45,6 @@ from quorate.resource_host.known_secrets import KnownSecrets
 from quorate.resource_host.leftovers import Leftovers
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
 from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
 from quorate.resource_host.outages import Outages
 from quorate.resource_host.own_code import OwnCode
@@ -236,7 +234,7 @@ class Runner:
             }
 
         def log_output(line: str) -> None:
-            self.log(resource_id, "info", shortened(line, LOG_TEXT_LIMIT))
+            self.log(resource_id, "info", line)
 
         processes = HostedProcesses(
             resource_id,

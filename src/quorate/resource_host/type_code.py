@@ -10,15 +10,14 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from quorate.model.secret_mask import shortened
 from quorate.model.shown_text import without_error_codes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
 Result = TypeVar("Result")
 
-DETAIL_LIMIT: Final = 2000
-"""The longest text about the state of a resource, in characters."""
+UNMASKED_LIMIT: Final = 100_000
+"""The longest text that the host keeps, in characters. `KnownSecrets` shortens it further, after it has masked it."""
 
 
 class WouldEndHost(Exception):
@@ -49,7 +48,7 @@ async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
         raise WouldEndHost from cause
 
 
-def readable(what: object, limit: int = DETAIL_LIMIT) -> str:
+def readable(what: object) -> str:
     """Return something that a resource type reports as text that can be sent and is not too long.
 
     For an exception without a text, return its name.
@@ -58,7 +57,7 @@ def readable(what: object, limit: int = DETAIL_LIMIT) -> str:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
     except Exception:  # noqa: BLE001 - the function __str__ of a resource type can raise anything
         text = type(what).__name__
-    return shortened(without_error_codes(text), limit).encode(errors="replace").decode()
+    return without_error_codes(text[:UNMASKED_LIMIT]).encode(errors="replace").decode()
 
 
 class Allowance:

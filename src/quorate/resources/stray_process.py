@@ -20,7 +20,6 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.path_rights import INTERPRETER
-from quorate.model.secret_mask import shortened
 from quorate.model.shown_text import printable_text
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere
@@ -55,7 +54,8 @@ def find_stray(
             unless_returned.pop_all()
             return found
         if runs or _may_run(pid, words, arguments[0]):
-            shown = printable_text(shortened(shlex.join(words), MAX_COMMAND_CHARACTERS))
+            command = shlex.join(words)  # a cut inside it could leave a piece of a secret
+            shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{words[0]} …")
             raise CannotComeOnlineHere(
                 f"{pid_file} names process {pid} ({shown}). It may be this program, but the cluster did not "
                 f"start it. If it is this program, end it: kill {pid}. If not, remove the file: rm "

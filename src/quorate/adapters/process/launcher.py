@@ -28,7 +28,7 @@ from quorate.adapters.process.program_output import ProgramOutput
 from quorate.adapters.process.requests import SIZE_LIMIT_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.model.base import LocalValue
-from quorate.model.secret_mask import CUT
+from quorate.model.secret_mask import complete_lines
 from quorate.runtime.tasks import start_task
 
 Registration = Callable[[int, int], Awaitable[None]]
@@ -302,7 +302,7 @@ class Launcher:
             if rest >= 0:
                 output = self._pass_on_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
                 sandbox.ended.add_done_callback(lambda _: output.close())
-        return end, data.decode(errors="replace") + CUT * (len(data) == CALL_OUTPUT_LIMIT_BYTES)
+        return end, complete_lines(bytes(data), CALL_OUTPUT_LIMIT_BYTES)
 
     def _pass_on_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]

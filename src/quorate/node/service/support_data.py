@@ -2,6 +2,8 @@
 
 Administrators send these data to others. Secrets are hidden when a line is written. For lines that came
 another way, the current secrets of the cluster are replaced again before the data leave the node.
+
+Operators read the log of a resource, so it is masked only with the secrets of this resource.
 """
 
 from __future__ import annotations
@@ -21,7 +23,9 @@ from quorate.control.execution.secret_values import Holder, place_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error, quoted
+from quorate.model.resources.copies import stored_id
 from quorate.model.resources.units import unit_of
+from quorate.model.resources.workload import ResourceSpec
 from quorate.model.secret_mask import LONG_BYTES, SecretMask
 from quorate.model.secret_rule import secret_parts
 from quorate.node.config.paths import FilePaths
@@ -87,19 +91,19 @@ class SupportData:
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
         """Return the newest lines of a resource from the log of the service, and from the journal of its unit."""
-        known = self._view.resources.get(request.resource)
+        known = self._view.stored_resources.get(stored_id(request.resource))
         if known is None:
             return ResourceLog()
-        return await in_thread(self._resource_log, request, unit_of(known.record.type))
+        return await in_thread(self._resource_log, request, known.record)
 
-    def _resource_log(self, request: ResourceLogRequest, unit: str) -> ResourceLog:
+    def _resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
         most = min(max(request.limit, 1), MOST_LINES)
         found = list(itertools.islice(_logged_lines(self._paths.log, request), most))
-        if unit:
+        if unit := unit_of(resource.type):
             entries = _journal(unit, most, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
             found += (LogLine(at_us=at_us, text=text) for at_us, text in entries)
         newest = sorted(found, key=lambda line: line.at_us)[-most:]
-        hidden = self._secrets() if newest else SecretMask(())
+        hidden = self._mask_of([resource] if newest else [])
         shown = (replace(line, text=without_secrets(line.text, hidden)[:LINE_LENGTH]) for line in newest)
         return ResourceLog(lines=tuple(shown))
 
@@ -142,10 +146,13 @@ class SupportData:
         return LogPart(start=start, text=gzip.compress(clean.encode()))
 
     def _secrets(self) -> SecretMask:
-        """Return the mask for all secret values of the cluster that this node can read."""
+        """Return the mask for all secret values of the cluster that this node can read. For administrators only."""
         holders: list[Holder] = [known.record for known in self._view.stored_resources.values()]
         holders += [known.record for known in self._view.fence_devices.values()]
         holders += [known.record for known in self._view.alert_receivers.values()]
+        return self._mask_of(holders)
+
+    def _mask_of(self, holders: Iterable[Holder]) -> SecretMask:
         found = set[str]()
         for holder in holders:
             for name, secret in holder.secrets.items():

@@ -42,9 +42,6 @@ from quorate.sdk.stored_values import StoredValues
 from quorate.sdk.units import Units
 from quorate.wire.host_channel import FailureKind, Open
 
-LOG_TEXT_LIMIT: Final = 500
-"""The longest text of a log line from a resource type, in characters (behaviours 04 §4)."""
-
 LOG_LINES: Final = (1000, 10.0)
 """The most log lines of one resource in the cluster log, and the number of seconds for which this limit holds."""
 
@@ -230,8 +227,8 @@ class InstanceContext(Context):
 
     @override
     def report_found(self, what: str) -> None:
-        self._instance.found = readable(what, LOG_TEXT_LIMIT)
-        words = readable(f"already running on this node before the start: {what}", LOG_TEXT_LIMIT)
+        self._instance.found = readable(what)
+        words = readable(f"already running on this node before the start: {what}")
         self._resource_host.log(self.resource_id, "warning", words)
 
     @override

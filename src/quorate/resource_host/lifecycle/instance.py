@@ -23,7 +23,7 @@ from quorate.model.secret import Secret
 from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
 from quorate.resource_host.lifecycle import phases, state_machine
-from quorate.resource_host.lifecycle.context import LOG_LINES, LOG_TEXT_LIMIT, HostOfContext, InstanceContext
+from quorate.resource_host.lifecycle.context import LOG_LINES, HostOfContext, InstanceContext
 from quorate.resource_host.lifecycle.health_check import EXCUSED_PAUSE_S, RepeatedCheck
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.resource_host.lifecycle.replica import HostedReplica
@@ -364,7 +364,7 @@ class Instance:
     def log(self, text: str, *, level: LogLevel = "info") -> None:
         """Write one line about the resource to the cluster log."""
         if self._log_lines.take():
-            self._resource_host.log(self.resource_id, level, readable(text, LOG_TEXT_LIMIT))
+            self._resource_host.log(self.resource_id, level, readable(text))
             if self._log_lines.is_last:
                 words = f"more than {LOG_LINES[0]} log lines in {LOG_LINES[1]:g} s: the next ones are dropped"
                 self._resource_host.log(self.resource_id, "warning", words)

@@ -13,8 +13,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from typing import Any, Final, TypeVar
 
 from quorate.model.resources.resource_type import NEVER_MS
+from quorate.resource_host.known_secrets import LOG_TEXT_LIMIT
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
 from quorate.resource_host.type_code import call_type, readable
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
@@ -93,5 +93,7 @@ class TypeCalls:
         if isinstance(problem := sys.exception(), ResourceProblem):  # no bug: the type has said what is wrong
             self._log(self._resource_id, "error", readable(f"{name}: {problem}"))
             return
-        text = traceback.format_exc()
-        self._log(self._resource_id, "error", readable(f"{name}: …{text[-LOG_TEXT_LIMIT + 20 :]}"))
+        *before, text = traceback.format_exc().splitlines(keepends=True)
+        while before and len(before[-1] + text) < LOG_TEXT_LIMIT - 20:  # whole lines, so that no secret is divided
+            text = before.pop() + text
+        self._log(self._resource_id, "error", readable(f"{name}: …{text}"))

@@ -10,7 +10,6 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
-from quorate.resource_host.lifecycle.context import LOG_TEXT_LIMIT
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
 from quorate.resource_host.type_code import call_type, readable
 from quorate.sdk.resource_type import LogLevel, ResourceType
@@ -99,5 +98,5 @@ class TypeEnd:
                 return False
         has_ended = not self._type.manifest.changes_more
         done = "it was ended by force" if has_ended else "its processes were killed, but its other changes remain"
-        self._log("warning", readable(f"{done}: {self._problem}", LOG_TEXT_LIMIT))
+        self._log("warning", readable(f"{done}: {self._problem}"))
         return has_ended

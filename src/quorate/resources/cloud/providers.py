@@ -98,7 +98,7 @@ class Provider(ABC):
         for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
             with contextlib.suppress(ValueError, msgspec.ValidationError):
                 return msgspec.convert(json.JSONDecoder().raw_decode(output, start.start())[0], kind)
-        raise CloudError(f"the answer of {self.program} cannot be read: {output.strip()[:100]}")
+        raise CloudError(f"the answer of {self.program} cannot be read: {output.strip()}")
 
 
 class _Aws(Provider):
