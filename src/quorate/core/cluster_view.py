@@ -119,6 +119,7 @@ class ClusterView:
         """How many resources have each name, in lower case."""
         self.assignments: dict[str, Known[Assignment]] = {}
         self.last_assigned: Known[bytes] | None = None
+        self.last_specified: Known[bytes] | None = None
         self.facts: dict[tuple[int, str], Known[GroupFact]] = {}
         self._facts_of: dict[str, dict[int, Known[GroupFact]]] = {}
         """The same reports by group, because a cluster has many nodes, and few of them have a report about a group."""
@@ -170,6 +171,8 @@ class ClusterView:
         """
         self.touched_all = True
         self._revisions: dict[str, int] = {}
+        self._complete_revision = 0
+        """Stands for the revisions of all deleted keys: a change up to this revision is a repetition."""
 
     @property
     def paths(self) -> Mapping[int, Known[PathsFact]]:
@@ -194,7 +197,8 @@ class ClusterView:
             if isinstance(table, dict):
                 table.clear()
         self.cluster_intent = self.formed = self.backup = self.quorum = self.forced = self.key_change = None
-        self.cluster_certificate = self.fault_domains = self.last_assigned = None
+        self.cluster_certificate = self.fault_domains = self.last_assigned = self.last_specified = None
+        self._complete_revision = 0
         self.occupancy.clear()
         self.touched_all = True
         self.authority.reset(position, kept)
@@ -207,6 +211,10 @@ class ClusterView:
         self.authority.apply(position, kept)
         for change in kept:
             self._adopt(change.key, change.value, change.mod_revision)
+            if change.value is None and self._revisions.get(change.key) == change.mod_revision:
+                del self._revisions[change.key]
+                self.damaged.pop(change.key, None)
+                self._complete_revision = max(self._complete_revision, change.mod_revision - 1)
 
     def copy_with_writes(self, writes: Iterable[tuple[str, bytes | None]]) -> ClusterView:
         """Return a copy of this view in which `writes` are executed, to find out what would happen.
@@ -229,7 +237,7 @@ class ClusterView:
         return made
 
     def _adopt(self, key: str, value: bytes | None, revision: int) -> None:
-        if revision <= self._revisions.get(key, 0):
+        if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.REPLICA):
             return
         self._revisions[key] = revision
         try:
@@ -256,9 +264,8 @@ class ClusterView:
                     self._count_group(group)
             elif rest.startswith("replica/"):
                 resource = rest.removeprefix("replica/")
-                reports = dict(self.replicas.get(resource, {}))  # copies of this view share the former table
-                put(reports, int(node), ReplicaFact)
-                self.replicas[resource] = reports
+                report = None if value is None else Known(decode(value, ReplicaFact, key), revision)
+                _replace_entry(self.replicas, resource, int(node), report)
                 self._touch_group_of(resource)
             elif rest.startswith("check/"):
                 check = rest.removeprefix("check/")
@@ -293,6 +300,8 @@ class ClusterView:
                 self._make_copy(group)
             self._count_group(group)
             self.touched.add(group)
+        elif key == keys.LAST_SPECIFIED:
+            self.last_specified = None if value is None else Known(value, revision)
         elif key == keys.LAST_ASSIGNED:
             self.last_assigned = None if value is None else Known(value, revision)
         elif key.startswith(keys.INTENT_GROUP):
@@ -638,3 +647,5 @@ def _replace_entry(tables: dict[str, dict[T, V]], group: str, at: T, entry: V | 
     if entry is not None:
         table[at] = entry
     tables[group] = table
+    if not table:
+        del tables[group]

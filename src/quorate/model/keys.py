@@ -11,6 +11,9 @@ SCHEMA = "schema"
 COORDINATOR = "coordinator"
 MEMBER = "member/"
 JOIN = "join/"
+SPEC = "spec/"
+LAST_SPECIFIED = "last-specified"
+"""An empty record that each command writes again if it changes a specification. Its revision guards the next one."""
 SPEC_NODE = "spec/node/"
 SPEC_GROUP = "spec/group/"
 SPEC_RESOURCE = "spec/resource/"
@@ -127,7 +130,8 @@ REPLICA = (
     COORDINATOR,
     MEMBER,
     JOIN,
-    "spec/",
+    SPEC,
+    LAST_SPECIFIED,
     "intent/",
     ASSIGNMENT,
     LAST_ASSIGNED,

@@ -18,7 +18,7 @@ from quorate.control.configuration.commands import FileInput
 from quorate.control.configuration.present import desired_state, present_configuration, secret_notes
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.executor import TemporarilyRefused
+from quorate.control.execution.executor import TemporarilyRefused, in_order
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import ReadContext, as_of, copy_context, not_formed, run_in_thread
 from quorate.control.groups.second_copy import Copies
@@ -33,7 +33,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
 from quorate.wire.configuration_file import FileContent, write_file
 
-MAX_PLANS: Final = 5
+MAX_PLANS: Final = 20
 """How often the plan for a file is made again because objects in it were changed meanwhile."""
 
 
@@ -127,7 +127,7 @@ def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:
 
 
 class _PlanOutdated(Exception):
-    """Raised if an object of the plan was changed before the plan could be written."""
+    """Raised if the configuration was changed before the plan could be written."""
 
 
 async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> Change[ChangeResult]:
@@ -143,7 +143,7 @@ async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: Fil
     if content.problems:
         raise Refused(_with_lines(content, content.problems))
     warnings = _with_lines(content, change.answer.warnings)
-    return replace(change, answer=replace(change.answer, warnings=warnings))
+    return in_order(view, replace(change, answer=replace(change.answer, warnings=warnings)))
 
 
 def _use_once(planned: Change[ChangeResult]) -> Command:

@@ -22,14 +22,14 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.change_id import RANDOM_BYTES, make_change_id
 from quorate.model.problems import Refused, error
-from quorate.model.records import Absent, Committed, Guard, Put, Snapshot, Unchanged
+from quorate.model.records import Absent, Committed, Guard, Put, Snapshot, Unchanged, guard
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
 
 A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Change[A]]
 CommandWithSnapshot = Callable[[ClusterView, Snapshot, ChangeContext], Change[A]]
 
-MAX_ATTEMPTS: Final = 20
+MAX_ATTEMPTS: Final = 100
 """The number of collisions with other changes after which `execute` gives up.
 
 Each collision means that another change succeeded first.
@@ -97,6 +97,18 @@ def changed_view(view: ClusterView, change: Change[A]) -> ClusterView:
     )
 
 
+def in_order(view: ClusterView, change: Change[A]) -> Change[A]:
+    """Let a change of specifications fail if any other one came after `view`, on which it was decided.
+
+    Rules such as "no two databases have one directory" depend on objects that a change does not write.
+    """
+    written = {write.key for write in change.writes}
+    if keys.LAST_SPECIFIED in written or not any(key.startswith(keys.SPEC) for key in written):
+        return change
+    guards = (*change.guards, guard(keys.LAST_SPECIFIED, view.last_specified))
+    return replace(change, guards=guards, writes=(Put(keys.LAST_SPECIFIED, b"{}"), *change.writes))
+
+
 def new_change_context(
     context: Context, author: str, reason: str, *, preview: bool = False, change_id: str = ""
 ) -> ChangeContext:
@@ -154,7 +166,7 @@ async def _execute(
         change = command(context.view, snapshot, change_context)
         if problems := copy_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
-        return with_clear_secret_warnings(context.view, change)
+        return in_order(context.view, with_clear_secret_warnings(context.view, change))
 
     for _ in range(MAX_ATTEMPTS):
         if read_keys:

@@ -85,7 +85,7 @@ class AuthorityView:
 
     def note(self, key: str, value: bytes | None, revision: int) -> None:
         """Adopt the value of one key if `revision` is newer than the revision that the view knows of this key."""
-        if revision <= self._revisions.get(key, 0):
+        if revision <= self._revisions.get(key, 0) or not _is_of_authority(key):
             return
         self._revisions[key] = revision
         try:
@@ -133,6 +133,7 @@ class AuthorityView:
         does not show which keys were deleted before the read. So a missing key counts as deleted if the view is
         complete beyond `revision`.
         """
+        assert _is_of_authority(key), key
         known = self._revisions.get(key)
         return known > revision if known is not None else self.position.revision > revision > 0
 
@@ -188,3 +189,10 @@ class AuthorityView:
         if self.one_may_suffice and (self.voters | self.pending_voters) - here:
             return False
         return self.votes_block(here)
+
+
+def _is_of_authority(key: str) -> bool:
+    """Return True for the few keys that this view follows. It remembers their revisions also after a deletion."""
+    if key.startswith(keys.FACT):
+        return key.endswith(keys.PATHS) and key.count("/") == 2
+    return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN, keys.SPEC_NODE))

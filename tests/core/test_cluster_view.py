@@ -1,0 +1,38 @@
+"""The view of the cluster does not grow with keys that come and go."""
+
+from __future__ import annotations
+
+import pickle
+
+import pytest
+
+from quorate.core.cluster_view import ClusterView
+from quorate.model import keys
+from quorate.model.records import Change, Position
+
+PREFIXES = [key for name, key in vars(keys).items() if name.isupper() and isinstance(key, str) and key.endswith("/")]
+BY_NODE = {keys.MEMBER, keys.JOIN, keys.SPEC_NODE}
+"""A late response can still have such a key, so the view must know that it was deleted. Each node has one."""
+FACTS = (keys.fact_group(1, ""), keys.fact_replica(1, ""), keys.fact_check(1, ""))
+
+
+def write(view: ClusterView, key: str, value: bytes | None, revision: int) -> None:
+    view.apply(Position(1, revision), [Change(key, value, revision)])
+
+
+@pytest.mark.parametrize("prefix", sorted({*PREFIXES, *FACTS} - BY_NODE))
+def test_view_forgets_deleted_keys(prefix: str) -> None:
+    view, sizes = ClusterView(), set[int]()
+    for number in range(1000, 1010, 2):
+        write(view, f"{prefix}{number}", b"{}", number)
+        write(view, f"{prefix}{number}", None, number + 1)
+        view.touched.clear()
+        sizes.add(len(pickle.dumps(view)))
+    assert len(sizes) == 1
+
+
+def test_repeated_change_does_not_bring_a_deleted_key_back() -> None:
+    view = ClusterView()
+    for value, revision in ((b"{}", 1), (None, 2), (b"{}", 1)):
+        write(view, keys.INTENT_CLUSTER, value, revision)
+    assert view.cluster_intent is None
