@@ -304,12 +304,17 @@ async def test_restore_in_another_cluster_finds_nodes_by_name_or_by_the_given_ma
     await make(world, "web")
     archive = elsewhere(await kept(world))
     async with faces_world(tmp_path / "other", nodes=1) as other:
-        assert await refused(other, archive) == {"owners_unknown", "node_left_out"}
+        assert await refused(other, archive) == {"owners_unknown", "node_left_out", "access_not_restored"}
         found = await refused(other, archive, map_nodes={"node9": "node1", "node2": "node8"})
         assert found >= {"backup_node_unknown", "name_unknown"}
         done = await put_back(other, archive, map_nodes={"NODE2": "node1"})
         assert other.view.groups[other.group_id("web")].record.preferred_owners == (1,)
-        assert [problem.code for problem in done.problems] == ["node_left_out", "node_left_out", "group_left_offline"]
+        assert [problem.code for problem in done.problems] == [
+            "node_left_out",
+            "node_left_out",
+            "access_not_restored",
+            "group_left_offline",
+        ]
         cluster = other.view.cluster
         assert cluster is not None
         assert (cluster.record.next_node, cluster.record.name) == (2, "alpha")

@@ -12,6 +12,7 @@ from typing import Final
 
 from quorate.control.backup.restore_checkpoints import restore_saved_files, saved_file_warnings
 from quorate.control.backup.restore_checks import object_problems, type_problems, unloaded_types
+from quorate.control.backup.restore_nodes import kept_setting_warnings, lost_label_problems
 from quorate.control.backup.restore_plan import (
     RestorePartResult,
     RestoreUnit,
@@ -81,6 +82,7 @@ async def restore(
     own_keys = context.secret_keys
     problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
     problems += cluster_setting_problems(context.view, wanted)
+    problems += kept_setting_warnings(context.view, wanted, same_cluster=same)
     problems += saved_file_warnings(context.view, wanted, same_cluster=same)
     problems += [] if request.confirmed or request.force else _others_up(context)
     if request.preview:
@@ -94,6 +96,7 @@ async def restore(
     found = present_differences(context.view)
     busy = busy_groups(context.view, found)
     problems += _busy(busy, force=request.force) + removal_problems(context.view, found)
+    problems += lost_label_problems(context.view, wanted, frozenset(group.id for group in busy))
     manifest = backup.manifest
     answer = RestoreAnswer(
         cluster=manifest.cluster_name, revision=manifest.revision, at=manifest.at, preview=request.preview
@@ -110,6 +113,7 @@ async def restore(
         left = present_differences(view)
         busy_now = busy_groups(view, left)
         prevented = _busy(busy_now, force=False) + removal_problems(view, left)
+        prevented += lost_label_problems(view, wanted, frozenset())
         if prevented:
             raise Refused(prevented)
         return (

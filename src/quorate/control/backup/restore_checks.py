@@ -14,6 +14,7 @@ from typing import Final
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.alert_receivers import receiver_problems
 from quorate.control.cluster.checks import check_problems
+from quorate.control.cluster.fault_domains import parent_problems
 from quorate.control.cluster.fence_devices import device_problems
 from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.registered_types import registration_problems
@@ -26,6 +27,7 @@ from quorate.control.groups.placement_warnings import time_zone_problems
 from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
 from quorate.core.backup_schedule import schedule_problems
 from quorate.core.cluster_view import ClusterView
+from quorate.core.fault_domains import path_of
 from quorate.model import keys
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import CHUNK_BYTES, MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState
@@ -37,6 +39,7 @@ from quorate.model.common_properties import (
     GROUP_PROPERTIES,
     NETWORK,
     NETWORK_PROPERTIES,
+    NODE,
     SET,
     record_problems,
 )
@@ -113,7 +116,11 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
             found += time_zone_problems(wanted.cluster)
         yield from _placed("cluster", found)
     for node in wanted.nodes:
-        yield from _placed(f"node/{node.name}", name_problems(node.name, "name", host=True))
+        found = [one for name in (node.name, *path_of(node)) for one in name_problems(name, "name", host=True)]
+        yield from _placed(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
+    for domain in wanted.fault_domains.domains.values():
+        found = name_problems(domain.name, "name", host=True) + parent_problems(wanted.fault_domains.domains, domain)
+        yield from _placed(f"fault_domain/{domain.name}", found)
     for network in wanted.networks:
         found = name_problems(network.name, "name") + record_problems(NETWORK, network, NETWORK_PROPERTIES)
         yield from _placed(f"network/{network.name}", found)

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from typing import Final, Literal, TypeVar
 
+from quorate.control.backup.restore_nodes import restored_nodes
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.heartbeat_settings import timing_problems, with_settled_profile
 from quorate.control.cluster.properties import cluster_record
@@ -26,6 +27,7 @@ from quorate.control.groups.checkpoints import resource_data_deletions, saved_da
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
+from quorate.core.fault_domains import created_domains
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.restore import RestoreItem
@@ -89,6 +91,7 @@ def find_differences(
     kept_names = {keys.name("group", spec.name) for spec in wanted.groups.values()}
     removed_groups = sorted(group for group in view.stored_groups if group not in wanted.groups)
     found = [_removed(view, group, kept_names, wanted) for group in removed_groups] + _restored_types(view, wanted)
+    found += _nodes(view, wanted)  # before the groups that need their labels
     members = wanted.members()
     for group in sorted(wanted.groups):
         unit = _group(
@@ -363,6 +366,30 @@ def _named_objects(
     return found
 
 
+def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
+    """Return one unit for all nodes and fault domains that differ, because they name each other."""
+    unit = RestoreUnit()
+    for present, restored in restored_nodes(view, wanted):
+        key = f"{keys.SPEC_NODE}{present.node}"
+        unit.items.append(
+            RestoreItem(action="changed", kind="node", name=present.name, detail=_fields(present, restored))
+        )
+        unit.guards.append(guard(key, view.nodes[present.node]))
+        unit.writes.append(put(key, restored))
+    before, after = created_domains(view).domains, wanted.fault_domains.domains
+    for name, one in sorted((before | after).items()):
+        if name not in before or name not in after:
+            unit.items.append(
+                RestoreItem(action="added" if name in after else "removed", kind="fault_domain", name=one.name)
+            )
+        elif detail := _fields(before[name], one):
+            unit.items.append(RestoreItem(action="changed", kind="fault_domain", name=one.name, detail=detail))
+    if before != after:
+        unit.guards.append(guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains))
+        unit.writes.append(put(keys.SPEC_FAULT_DOMAINS, wanted.fault_domains))
+    return [unit] if unit.writes else []
+
+
 def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> RestoreUnit:
     unit, known = RestoreUnit(), cluster_record(view)
     if wanted.cluster is not None:
@@ -375,7 +402,10 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
     for present, there in _networks(view, wanted):
         if present is None:
             continue
+        restored = {spec.node for spec in wanted.nodes}
+        texts = {node: text for node, text in present.interface_descriptions.items() if node not in restored}
         renewed = replace(present, description=there.description, metric=there.metric, auto_metric=there.auto_metric)
+        renewed = replace(renewed, interface_descriptions=texts | there.interface_descriptions)
         if renewed != present:
             fields = _fields(present, renewed)
             unit.items.append(RestoreItem(action="changed", kind="network", name=present.name, detail=fields))

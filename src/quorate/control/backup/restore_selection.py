@@ -4,8 +4,8 @@ A restore uses these parts:
 
 - specifications and intents of groups
 - specifications of resources, group sets, fence devices, alert receivers and registered resource types
-- properties of the cluster
-- descriptions and metrics of networks
+- properties of the cluster and of nodes, and fault domains
+- descriptions and metrics of networks, and descriptions of their interfaces
 - saved files of checkpoints
 - keys that the programs of a group have stored, and values that resource types have stored
 
@@ -21,6 +21,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.control.execution.lookup import find_node
+from quorate.control.groups.durability import NODE_LISTS
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
@@ -28,9 +29,12 @@ from quorate.model.backup.archive import Backup, BackupEntry
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
 from quorate.model.base import Damaged, MutableState, decode, encode, replace
 from quorate.model.checks import CheckSpec
+from quorate.model.common_properties import NODE
+from quorate.model.fault_domains import FaultDomainTree
 from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem, error, similar_name, warning
+from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
 from quorate.model.resources.node_values import node_of, with_nodes
@@ -41,6 +45,8 @@ from quorate.model.topology import NetworkSpec
 RESTORABLE: Final = (
     keys.SPEC_CLUSTER,
     keys.SPEC_NODE,
+    keys.SPEC_FAULT_DOMAINS,
+    keys.SPEC_QUORUM,
     keys.SPEC_GROUP,
     keys.SPEC_RESOURCE,
     keys.SPEC_SET,
@@ -55,7 +61,9 @@ RESTORABLE: Final = (
     keys.GROUP_DATA,
     keys.STORED_VALUES,
 )
-"""The beginnings of the database keys that a restore reads. Of nodes, a restore uses only the names."""
+"""The beginnings of the database keys that a restore reads."""
+OF_NODES: Final = tuple(one.name for one in NODE.settable if one.name != "weight")
+"""The properties of nodes that a restore brings back. The weight decides about votes."""
 
 _ID: Final = re.compile(r"[A-Za-z0-9-]{1,64}")
 _NUMBER: Final = re.compile(r"[1-9][0-9]{0,8}")
@@ -68,7 +76,9 @@ class BackupContents(MutableState):
     """
 
     nodes: list[NodeSpec] = []
-    """The nodes of the backup. A restore uses only their names."""
+    fault_domains: FaultDomainTree = FaultDomainTree()
+    quorum: QuorumSpec = QuorumSpec()
+    """A restore only compares it."""
     cluster: ClusterSpec | None = None
     groups: dict[str, GroupSpec] = {}
     resources: dict[str, ResourceSpec] = {}
@@ -139,20 +149,43 @@ def translate_node_numbers(
     """
     numbers = _numbers(view, backup, wanted.nodes, map_nodes, problems)
     names = {spec.node: spec.name for spec in wanted.nodes}
+    new_names = {names[old].casefold(): view.nodes[new].record.name for old, new in numbers.items()}
     _fences(wanted, numbers, names, problems)
+    _nodes(wanted, numbers, {name.casefold() for name in map_nodes}, problems)
     for group in list(wanted.groups.values()):
         wanted.groups[group.id] = replace(group, preferred_owners=_owners(group.preferred_owners, numbers))
         _warn_missing_nodes("group", group.name, "preferred_owners", group.preferred_owners, numbers, names, problems)
     for resource in list(wanted.resources.values()):
         owners = _owners(resource.possible_owners, numbers)
         values = with_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
-        wanted.resources[resource.id] = replace(resource, possible_owners=owners, properties=values)
-        name = wanted.full_name(resource)
+        name, lists = wanted.full_name(resource), dict[str, tuple[str, ...]]()
+        for field in NODE_LISTS:  # the name of a missing node stays, so that the rule holds if this node joins
+            given = {one.casefold(): one for one in getattr(resource, field)}
+            renamed = (new if (new := new_names.get(key, one)).casefold() != key else one for key, one in given.items())
+            lists[field] = tuple(dict.fromkeys(renamed))
+            named = tuple(node for node in names if names[node].casefold() in given)
+            _warn_missing_nodes("resource", name, field, named, numbers, names, problems)
+        wanted.resources[resource.id] = replace(resource, possible_owners=owners, properties=values, **lists)
         with_values = tuple(sorted({int(node) for node in map(node_of, resource.properties) if node.isdecimal()}))
         _warn_missing_nodes("resource", name, "properties", with_values, numbers, names, problems)
         _warn_missing_nodes("resource", name, "possible_owners", resource.possible_owners, numbers, names, problems)
         if resource.possible_owners and not owners:
             problems.append(error("owners_unknown", where=name, resource=name))
+
+
+def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]) -> None:
+    """Give the nodes and their interfaces the numbers of this cluster. If two become one, the `mapped` name wins."""
+    kept = dict[int, NodeSpec]()
+    for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
+        if spec.node in numbers and numbers[spec.node] not in kept:
+            kept[numbers[spec.node]] = replace(spec, node=numbers[spec.node])
+        elif lost := ", ".join(name for name in OF_NODES if getattr(spec, name)):
+            problems.append(warning("node_properties_left_out", where=spec.name, node=spec.name, properties=lost))
+    wanted.nodes = list(kept.values())
+    wanted.quorum = replace(wanted.quorum, lower_priority_node=numbers.get(wanted.quorum.lower_priority_node, 0))
+    for at, network in enumerate(wanted.networks):
+        texts = {numbers[node]: text for node, text in network.interface_descriptions.items() if node in numbers}
+        wanted.networks[at] = replace(network, interface_descriptions=texts)
 
 
 def _fences(
@@ -180,6 +213,12 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         raise Damaged(key, f"it has {len(value)} bytes, more than the database accepts")
     if key == keys.SPEC_CLUSTER:
         wanted.cluster = decode(value, ClusterSpec, key)
+    elif key == keys.SPEC_FAULT_DOMAINS:
+        wanted.fault_domains = decode(value, FaultDomainTree, key)
+        if any(name != one.name.casefold() for name, one in wanted.fault_domains.domains.items()):
+            raise Damaged(key, "it is not a valid record of fault domains")
+    elif key == keys.SPEC_QUORUM:
+        wanted.quorum = decode(value, QuorumSpec, key)
     elif key.startswith(keys.SPEC_NODE):
         wanted.nodes.append(decode(value, NodeSpec, key))
     elif key.startswith(keys.SPEC_GROUP):

@@ -61,7 +61,7 @@ def create_fault_domain(
     )
     problems = _name_problems(domains, new)
     domains[new.name.casefold()] = new
-    problems += _parent_problems(domains, new)
+    problems += parent_problems(domains, new)
     if problems:
         raise Refused(problems)
     return _write(view, domains, _kept(view, domains, new.name), _places(view), change_context, "create", new.name)
@@ -79,7 +79,7 @@ def change_fault_domain(
     problems = _name_problems(domains, changed) if old != new else []
     del domains[old]
     domains[new] = changed
-    problems += _parent_problems(domains, changed)
+    problems += parent_problems(domains, changed)
     if problems:
         raise Refused(problems)
     domains |= {key: replace(one, parent=changed.name) for key, one in domains.items() if one.parent.casefold() == old}
@@ -127,7 +127,7 @@ def import_fault_domains(
             elif node is not None:
                 places[node.node] = one.name
     for rank, one in enumerate(domains.values()):
-        problems += _parent_problems(domains, one, f"domains.{rank}.parent")
+        problems += parent_problems(domains, one, f"domains.{rank}.parent")
     if problems:
         raise Refused(problems)
     change = _write(view, domains, domains, places, change_context, "import", "fault domains")
@@ -209,7 +209,8 @@ def _name_problems(domains: Domains, one: FaultDomain, where: str = "name") -> l
     return problems
 
 
-def _parent_problems(domains: Domains, one: FaultDomain, where: str = "parent") -> list[Problem]:
+def parent_problems(domains: Domains, one: FaultDomain, where: str = "parent") -> list[Problem]:
+    """Return why a fault domain cannot be in its parent."""
     if not one.parent:
         return [error("chassis_without_rack", where=where, name=one.name)] if one.kind == "chassis" else []
     parent = domains.get(one.parent.casefold())

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
+
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.copies import may_be_active
 from quorate.core.failover.first_data import CREATING, creates_first_data
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.model.base import replace
-from quorate.model.resources.copies import copy_id
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, error
+from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
@@ -185,3 +189,21 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
         if not should_be_online(resource, intent) and known.state not in STOPPED_STATES:
             return False
     return True
+
+
+def label_problems(view: ClusterView, node: NodeSpec, changed: NodeSpec, stopped: Container[str] = ()) -> list[Problem]:
+    """Return a problem for each label that the node would lose, although a group that runs there needs it.
+
+    `stopped` are the ids of the groups that stop before the change.
+    """
+    lost = {label.casefold() for label in node.labels} - {label.casefold() for label in changed.labels}
+    here = (one.record for one in view.assignments.values() if node.node in {one.record.owner, one.record.to})
+    running = (now.group for now in here if view.owner_is_up(now) and wants_online(view.intent(now.group)))
+    return [
+        error("label_in_use", where="properties.labels", group=spec.name, node=node.name, label=label)
+        for spec in (
+            view.groups[group].record for group in running if group in view.groups and stored_id(group) not in stopped
+        )
+        for label in spec.needs_labels
+        if label.casefold() in lost
+    ]

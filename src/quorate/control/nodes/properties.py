@@ -11,6 +11,7 @@ commands at the same time could each rely on the vote that the other one removes
 from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.group_state import label_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems
 from quorate.core.cluster_view import ClusterView
@@ -23,7 +24,6 @@ from quorate.model.fault_domains import KINDS
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
-from quorate.model.resources.workload import wants_online
 from quorate.schema.changes import PropertyChange
 
 
@@ -49,7 +49,7 @@ def change_node(
     if changed == node:
         return no_change(replace(done, changed=False))
     found = weight_problems(view, node) if changed.weight == 0 != node.weight else []
-    found += _label_problems(view, node, changed)
+    found += label_problems(view, node, changed)
     if has_errors(found):
         raise Refused(found)
     key = f"{keys.SPEC_NODE}{node.node}"
@@ -63,19 +63,6 @@ def change_node(
     )
     detail = ", ".join(f"{name}={value}" for name, value in sorted(values.items()))
     return audited(change, change_context, "set", "node", detail)
-
-
-def _label_problems(view: ClusterView, node: NodeSpec, changed: NodeSpec) -> list[Problem]:
-    """Return a problem for each label that the node would lose, although a group that runs there needs it."""
-    lost = {label.casefold() for label in node.labels} - {label.casefold() for label in changed.labels}
-    here = (one.record for one in view.assignments.values() if node.node in {one.record.owner, one.record.to})
-    running = (now.group for now in here if view.owner_is_up(now) and wants_online(view.intent(now.group)))
-    return [
-        error("label_in_use", where="properties.labels", group=spec.name, node=node.name, label=label)
-        for spec in (view.groups[group].record for group in running if group in view.groups)
-        for label in spec.needs_labels
-        if label.casefold() in lost
-    ]
 
 
 def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:

@@ -31,7 +31,17 @@ class RestoreItem(Value, frozen=True, kw_only=True):
 
     action: Literal["added", "changed", "removed"]
     kind: Literal[
-        "cluster", "network", "group", "resource", "set", "fence_device", "alert_receiver", "check", "resource_type"
+        "cluster",
+        "node",
+        "fault_domain",
+        "network",
+        "group",
+        "resource",
+        "set",
+        "fence_device",
+        "alert_receiver",
+        "check",
+        "resource_type",
     ]
     name: str
     detail: str = ""

@@ -194,6 +194,27 @@ PROBLEMS: Final[Messages] = {
         cause="The request sets properties of several objects at once, but its list of objects is empty.",
         remedy="give an object and its properties, for example: quorate set group/web priority=3000",
     ),
+    "node_properties_left_out": Message(
+        "no node of this cluster gets these properties of node {node}: {properties}",
+        cause="The restore finds the nodes of the backup by their names.",
+        remedy="if another node replaces it, add --map-node {node}=NEW. If it joins later, restore again then",
+    ),
+    "node_weight_kept": Message(
+        "node {node} keeps its weight. Its weight in the backup is {weight}",
+        cause="The weight decides if a node votes, so a restore never changes it.",
+        remedy="to use the weight of the backup: quorate node set {node!q} weight={weight}",
+    ),
+    "quorum_settings_kept": Message(
+        "the cluster keeps its quorum settings. The backup has {settings}",
+        cause="These settings decide who votes, so a restore never changes them.",
+        remedy="to use the settings of the backup, see: quorate quorum set --help",
+    ),
+    "access_not_restored": Message(
+        "users, their passwords and the certificate of the cluster address are not restored",
+        cause="The backup is from another cluster, which had other keys.",
+        remedy="give each person access again: quorate user --help. For your own certificate: "
+        "quorate cluster set-certificate --help",
+    ),
     "node_left_out": Message(
         "{field} of {kind} {name} is restored without nodes that this cluster does not have: {nodes}",
         cause="The restore finds the nodes of the backup by their names, and this cluster has no nodes with "

@@ -1,0 +1,47 @@
+"""Say which settings of nodes a restore brings back, and warn of the settings that it never changes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from quorate.control.backup.restore_selection import OF_NODES, BackupContents
+from quorate.control.execution.group_state import label_problems
+from quorate.core.cluster_view import ClusterView
+from quorate.core.reasons import node_name
+from quorate.model.base import replace
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, warning
+from quorate.model.quorum.configuration import QuorumSpec
+
+
+def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[NodeSpec, NodeSpec]]:
+    """Yield the present and the restored specification of each node that differs from the backup."""
+    for there in wanted.nodes:
+        if (known := view.nodes.get(there.node)) is not None:
+            restored = replace(known.record, **{name: getattr(there, name) for name in OF_NODES})
+            if restored != known.record:
+                yield known.record, restored
+
+
+def lost_label_problems(view: ClusterView, wanted: BackupContents, stopped: frozenset[str]) -> Iterator[Problem]:
+    """Yield a problem for each label that a running group would lose. `stopped` are the ids of groups that stop."""
+    for present, restored in restored_nodes(view, wanted):
+        yield from label_problems(view, present, restored, stopped)
+
+
+def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
+    """Yield a warning for each difference in votes or access. An old backup must not change these."""
+    for there in wanted.nodes:
+        if (known := view.nodes.get(there.node)) is not None and known.record.weight != there.weight:
+            yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=there.weight)
+    present = view.quorum.record if view.quorum is not None else QuorumSpec()
+    if differences := [one for one in _settings(view, wanted.quorum) if one not in _settings(view, present)]:
+        yield warning("quorum_settings_kept", where="quorum", settings=", ".join(differences))
+    if not same_cluster:
+        yield warning("access_not_restored", where="users")
+
+
+def _settings(view: ClusterView, quorum: QuorumSpec) -> list[str]:
+    node = node_name(view, quorum.lower_priority_node) if quorum.lower_priority_node else "none"
+    storage = f"{quorum.kind or 'storage'}={quorum.path or 'none'}"
+    return [f"model={quorum.model}", storage, f"dynamic_votes={quorum.dynamic_votes}", f"lower_priority_node={node}"]
