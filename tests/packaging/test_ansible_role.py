@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 from pathlib import Path
@@ -27,6 +28,7 @@ groups:
 def play(lab: Lab, package: Path, hosts: str, options: str = "", status: int = 0) -> tuple[int, str]:
     """Run the playbook of the page on n1. Return the number of changes, and all output."""
     variables = {"quorate_package": str(package), "quorate_networks": {"a": "10.77.1.0/24", "b": "10.77.2.0/24"}}
+    variables["quorate_package_sha256"] = hashlib.sha256(package.read_bytes()).hexdigest()
     environment = f"ANSIBLE_ROLES_PATH={ROOT}/packaging/ansible/roles ANSIBLE_PIPELINING=1 LC_ALL=C.UTF-8"
     login = "-e ansible_become=false -e ansible_python_interpreter=/usr/bin/python3"
     words = f"-i {hosts}, {login} -e '{json.dumps(variables)}' {options}"
@@ -49,6 +51,8 @@ def test_role_creates_extends_and_upgrades_a_cluster_and_changes_nothing_the_sec
     with with_systemd("ansible", 3) as lab:
         allow_logins(lab, 1)
         execute(lab, 1, f"cp {tmp_path}/site.yml {tmp_path}/cluster.yaml /root")
+        assert "not have the checksum" in play(lab, former, "n1", "-e quorate_package_sha256=", status=2)[1]
+        execute(lab, 1, "dpkg --status quorate", status=1)
         assert "A new cluster needs all hosts" in play(lab, former, "n1,n2", "--limit n2", status=2)[1]
         _, output = play(lab, former, "n1,n2", "-vv")
         assert "q1-" not in output, "no token is shown"

@@ -4,6 +4,9 @@ quorate_cluster: ""
 # A .deb or .rpm on the machine that runs Ansible. Empty: the package quorate from the repositories of each host.
 quorate_package: ""
 
+# The SHA-256 of that file, from SHA256SUMS of the release. No file is installed without it.
+quorate_package_sha256: ""
+
 # The version from the repositories. Empty: any version, so that an installed one is never upgraded.
 quorate_version: ""
 
