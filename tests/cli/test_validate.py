@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shlex
 import sys
 from pathlib import Path
@@ -75,3 +76,24 @@ def test_machine_that_wants_to_join_must_see_the_same_shared_folder_as_the_node(
     assert "n4 does not see the files that another machine creates in local" in text
     assert text.count("validation_folder_not_shared") == 1
     assert not [*tmp_path.glob("**/.quorate-validation-*")]
+
+
+@pytest.mark.parametrize("command", ["validate", "cluster create alpha"])
+def test_host_never_becomes_an_option_of_ssh(tmp_path: Path, command: str) -> None:
+    words = (*command.split(), "--ssh", f"sh -c 'touch {tmp_path}/ran'", "--", "n1", "-oProxyCommand=id", "root@-F")
+    result = CliRunner().invoke(main, words, env={"QUORATE_ROOT": str(tmp_path)})
+    assert (result.exit_code, result.output.count("[host_is_option")) == (2, 2)
+    assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.root
+def test_report_is_not_written_through_the_link_of_another_user(tmp_path: Path) -> None:
+    (tmp_path / "of-root").write_text("precious")
+    (tmp_path / "home").mkdir()
+    (link := tmp_path / "home/report.html").symlink_to(tmp_path / "of-root")
+    for path in (link, link.parent):
+        os.lchown(path, 65_534, 65_534)
+    words = ("validate", "ghost", "--ssh", "false", "--html", str(link))
+    result = CliRunner().invoke(main, words, env={"QUORATE_ROOT": str(tmp_path)})
+    assert (tmp_path / "of-root").read_text() == "precious"
+    assert "[validation_report_not_written" in result.output

@@ -22,6 +22,15 @@ SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 """The default command that runs another command on a machine. With BatchMode, ssh never asks a question."""
 
 
+def host_names(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
+    """Refuse each HOST that ssh would take for an option. Such an option can run any command."""
+    if wrong := [host for host in hosts if host.startswith("-") or machine_of(host).startswith("-")]:
+        from quorate.model.problems import Refused, error, quoted
+
+        raise Refused([error("host_is_option", where="HOST", host=quoted(host)) for host in wrong])
+    return hosts
+
+
 def ssh_options(function: Callable[..., None]) -> Callable[..., None]:
     """Add the options that say how a command reaches each HOST."""
     sudo = click.option("--sudo", is_flag=True, help="Become root on each HOST, without a password.")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from quorate.cli.exit_statuses import Exit
-from quorate.cli.other_machines import Ssh, machine_of, measure, say_step, ssh_options
+from quorate.cli.other_machines import Ssh, host_names, machine_of, measure, say_step, ssh_options
 from quorate.cli.questions import ask
 from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem, refuse_options
 from quorate.cli.terminal import say, say_json
@@ -38,7 +38,7 @@ node_name_option = click.option(
 
 @click.command()
 @click.argument("name", metavar="NAME")
-@click.argument("hosts", nargs=-1, metavar="[HOST]...")
+@click.argument("hosts", nargs=-1, metavar="[HOST]...", callback=host_names)
 @click.option(
     "--network",
     "networks",

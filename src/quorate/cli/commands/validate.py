@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from quorate.cli.exit_statuses import Exit
-from quorate.cli.other_machines import Ssh, answer_words, measure, say_step, ssh_options, storage_options
+from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
 from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say
 from quorate.model.shown_text import counted
@@ -30,7 +30,7 @@ DEFAULT_PORT: Final = 7404
 
 
 @click.command()
-@click.argument("hosts", metavar="[HOST]...", nargs=-1)
+@click.argument("hosts", metavar="[HOST]...", nargs=-1, callback=host_names)
 @click.option(
     "--wait-for",
     type=click.IntRange(1, 63),
@@ -127,13 +127,15 @@ def validate(
         refuse_options("in a running cluster", "storage")
         report = session.fetch(ValidationReport, "validation")
     if html:
+        from quorate.files.paths import locate_file, write_file
         from quorate.web.validation_report import report_as_html
 
         try:
-            Path(html).write_text(report_as_html(report))
+            with locate_file(str(Path(html).absolute())) as location:
+                write_file(location.folder, location.name, report_as_html(report).encode(), 0o644)
         except OSError as problem:
             raise Refused(
-                [error("validation_report_not_written", where="html", file=html, problem=problem.strerror)]
+                [error("validation_report_not_written", where="html", file=html, problem=problem.strerror or problem)]
             ) from problem
     session.show(report, validation_page)
     has_failed = any(check.result == "failed" for check in report.checks)

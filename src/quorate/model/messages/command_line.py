@@ -185,6 +185,11 @@ PROBLEMS: Final[Messages] = {
         cause="The command does not have this form.",
         remedy="see the form of the command: {command} --help",
     ),
+    "host_is_option": Message(
+        "{host} is not the name of a machine",
+        cause="ssh would take a name that begins with `-` for an option.",
+        remedy="write NAME or USER@NAME. Options of ssh belong in --ssh",
+    ),
     "value_empty": Message(
         "{option} has an empty value",
         cause="Usually, the value comes from a variable of a script that is not set.",
