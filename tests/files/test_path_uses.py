@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.adapters.alerts import RealAlertSender
 from quorate.adapters.fencing import InstalledAgents
 from quorate.adapters.quorum_storage.directory import Directory
-from quorate.files.path_rights import change_problem, replace_problem
+from quorate.files.path_rights import change_problem, command_problem, replace_problem
 from quorate.files.path_uses import path_checks
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import replace
@@ -148,6 +149,34 @@ def test_change_warns_about_the_paths_that_root_would_use(
 
 
 @pytest.mark.root
+@pytest.mark.parametrize(
+    "command",
+    [
+        "env A=/tmp python3 -W ignore DIR/run",
+        "env PATH=DIR:/usr/bin true",
+        "env -C DIR ./run",
+        "env -S 'sh -e DIR/run'",
+        "nice -n 5 timeout -s KILL 1.5s DIR/appears-later",
+        "flock -w 5 /tmp/lock DIR/run /tmp/data",
+        "flock /tmp/lock -c 'DIR/run now'",
+        "bash -eo pipefail DIR/run",
+        "sh -ec 'true >/tmp/log; A=1 exec DIR/run /tmp/data'",
+        "sh -c 'cd DIR && ./run'",
+        "sh -c '. DIR/run'",
+        "env SCRIPT",
+    ],
+)
+def test_wrapper_does_not_hide_the_code_of_a_user(home: Path, command: str) -> None:
+    def problem(folder: Path) -> str:
+        (script := home.parent / "safe/script").write_text(f"#!/usr/bin/env {folder}/run\n")
+        words = command.replace("DIR", str(folder)).replace("SCRIPT", str(script))
+        return command_problem(shlex.split(f"/usr/bin/{words}"))
+
+    assert "user nobody can change" in problem(home / "bin")
+    assert problem(home.parent / "safe") == ""
+
+
+@pytest.mark.root
 async def test_root_starts_no_program_whose_code_a_user_can_replace(home: Path, tmp_path: Path) -> None:
     script = tmp_path / "safe/script"
     script.write_text(f"#!{home}/bin/run\n")
@@ -160,6 +189,7 @@ async def test_root_starts_no_program_whose_code_a_user_can_replace(home: Path, 
             Program(arguments=("run",), user="root", environment={"PATH": f"{home}/bin:/usr/bin"}),
             Program(arguments=("sh", "-e", f"{home}/bin/run"), user="root"),
             Program(arguments=(str(script),), user="root"),
+            Program(arguments=("nice", "run"), user="root", environment={"PATH": f"/usr/bin:{home}/bin"}),
         ):
             with pytest.raises(CannotStart, match="must not run as root, because user nobody can change the folder"):
                 await sandbox.call(program, limit_ms=20_000)

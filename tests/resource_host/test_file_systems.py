@@ -457,18 +457,41 @@ def test_sentinel_ends_the_copy_of_a_user_and_only_names_that_of_root(disk: tupl
         assert f"sh (process {root.pid} of user root) has it in another mount namespace" in suspects(device, number)
 
 
+IN_SOCKET = "ends = socket.socketpair(); socket.send_fds(ends[0], [b'x'], [file])"
+IN_MEMORY = "ctypes.CDLL(None).mmap(None, 4096, 1, 1, file, None)"
+
+
+def hiding(how: str, file: Path, user: int) -> tuple[str, ...]:
+    """Return a command that keeps a file in use without a file descriptor."""
+    before = f"import ctypes, os, socket; file = os.open('{file}', os.O_CREAT)"
+    return sys.executable, "-c", f"{before}; {how}; os.close(file); os.setuid({user}); print(flush=True); input()"
+
+
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
-def test_process_that_hides_a_file_in_a_socket_is_named_and_the_disk_stays(
+def test_user_who_hides_open_files_does_not_keep_the_disk(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
 ) -> None:
-    hide = (
-        "import os, socket, sys; ends = socket.socketpair(); folder = os.open(sys.argv[1], os.O_RDONLY); "
-        f"socket.send_fds(ends[0], [b'x'], [folder]); os.close(folder); os.setuid({NOBODY}); print(flush=True); input()"
-    )
-    bring_online(service, opened(disk, tmp_path / "data", grace_ms=100))
-    with waiting(sys.executable, "-c", hide, str(tmp_path / "data")) as program:
+    file = tmp_path / "data/file"
+    bring_online(service, opened(disk, file.parent, grace_ms=100))
+    with (
+        waiting(*hiding(IN_SOCKET, file, NOBODY)),
+        waiting(*hiding(IN_MEMORY, file, NOBODY)),
+        waiting(*hiding(IN_MEMORY, tmp_path / "other", NOBODY)) as innocent,
+    ):
         service.send(Offline("r", 1))
-        named = f"(process {program.pid} of user nobody) may have one of its files in a socket"
+        service.state(ReportedState.OFFLINE)
+        assert file_systems.is_released(disk[0])
+        assert innocent.poll() is None
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_process_of_root_that_hides_a_file_in_a_socket_is_named_and_the_disk_stays(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    bring_online(service, opened(disk, tmp_path / "data", grace_ms=100))
+    with waiting(*hiding(IN_SOCKET, tmp_path / "data/file", 0)) as program:
+        service.send(Offline("r", 1))
+        named = f"(process {program.pid} of user root) may have one of its files in a socket"
         service.until(lambda report: isinstance(report, State) and named in report.detail)
         assert not file_systems.is_released(disk[0])
         program.kill()

@@ -29,7 +29,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.hidden_holders import processes, signal_namespaces_of_users
+from quorate.adapters.hidden_holders import descriptor_infos, processes, signal_namespaces_of_users
 from quorate.files.drbd import is_ended_device
 from quorate.files.mounts import (
     Mount,
@@ -256,7 +256,7 @@ def _uses(process: Path, mount_number: int) -> bool:
                     return True
             finally:
                 os.close(opened)
-        return any(line in file.read_text() for file in (process / "fdinfo").iterdir())
+        return any(line.encode() in info for info in descriptor_infos(process))
     return False
 
 

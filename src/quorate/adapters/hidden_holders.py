@@ -2,7 +2,7 @@
 
 Any user can make a mount namespace with a private copy of every mount (`unshare -Urm`), which no unmount reaches. Such
 processes are found for certain, so they are ended. Any user can also send an open file into a socket, and never receive
-it. The kernel does not tell which file that is, so such processes are only named.
+it. The kernel does not tell which file that is, so such processes are killed only as the last resort.
 
 The sentinel loads this module, so this module uses only Python's standard library.
 """
@@ -16,6 +16,7 @@ import pwd
 import re
 import signal
 import struct
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -24,6 +25,10 @@ from quorate.files.mounts import is_network_source, mounts_of_device, mounts_of_
 
 _NS_GET_USERNS: Final = 0xB701
 _NS_GET_OWNER_UID: Final = 0xB704
+IN_SOCKET: Final = "may have one of its files in a socket"
+IN_MEMORY: Final = "has one of its files in memory"
+RECEIVE_S: Final = 1.0
+"""Seconds in which an ordinary program receives a file that was sent to it."""
 _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
 
 
@@ -53,23 +58,56 @@ def signal_namespaces_of_users(source: str, number: int, signal_number: int) -> 
 
 def suspects(source: str, number: int) -> list[str]:
     """Name the processes that may keep the file system in use, each with the reason. The certain ones are first."""
-    certain, possible = list[str](), list[str]()
-    own = Path("/proc/self/ns/mnt").readlink()
-    device = b" %02x:%02x " % (os.major(number), os.minor(number))
-    for process in processes():
+    named = []
+    for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == IN_SOCKET):
         with contextlib.suppress(OSError):  # the process has ended
-            is_elsewhere = (process / "ns/mnt").readlink() != own
-            if (
-                is_elsewhere
-                and not _has_mount(Path("/proc/self"), source, number)
-                and _has_mount(process, source, number)
-            ):
-                certain.append(f"{_title(process)} has it in another mount namespace")
-            elif number and device in (process / "maps").read_bytes():
-                certain.append(f"{_title(process)} has one of its files in memory")
-            elif any(_FILES_IN_SOCKET.search(file.read_bytes()) for file in (process / "fdinfo").iterdir()):
-                possible.append(f"{_title(process)} may have one of its files in a socket")
-    return certain + possible
+            named.append(f"{_title(process)} {reason}")
+    return named
+
+
+def kill_suspects_of_users(source: str, number: int) -> list[str]:
+    """Kill the processes of ordinary users that hide a file of the file system, and name them.
+
+    A file in a socket counts only if it stays there, and if no process is known to use the file system.
+    """
+    found, named = _suspects(source, number), list[str]()
+    chosen = IN_SOCKET if set(found.values()) == {IN_SOCKET} else IN_MEMORY
+    if chosen == IN_SOCKET:
+        time.sleep(RECEIVE_S)
+    for process in found:
+        with contextlib.suppress(OSError):
+            handle = os.pidfd_open(int(process.name))
+            try:
+                if process.stat().st_uid not in {0, os.geteuid()} and _suspicion(process, source, number) == chosen:
+                    named.append(f"{_title(process)} {chosen}")
+                    signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
+            finally:
+                os.close(handle)
+    return named
+
+
+def descriptor_infos(process: Path) -> Iterator[bytes]:
+    """Yield what the kernel says about each open file of a process. A file that is just closed hides no other one."""
+    for file in (process / "fdinfo").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            yield file.read_bytes()
+
+
+def _suspects(source: str, number: int) -> dict[Path, str]:
+    return {process: reason for process in processes() if (reason := _suspicion(process, source, number))}
+
+
+def _suspicion(process: Path, source: str, number: int) -> str:
+    with contextlib.suppress(OSError):  # the process has ended
+        is_elsewhere = (process / "ns/mnt").readlink() != Path("/proc/self/ns/mnt").readlink()
+        if is_elsewhere and not _has_mount(Path("/proc/self"), source, number) and _has_mount(process, source, number):
+            return "has it in another mount namespace"
+        mapping = rb"(?m)^\S+ \S+ \S+ %02x:%02x " % (os.major(number), os.minor(number))
+        if number and re.search(mapping, (process / "maps").read_bytes()):
+            return IN_MEMORY
+        if any(map(_FILES_IN_SOCKET.search, descriptor_infos(process))):
+            return IN_SOCKET
+    return ""
 
 
 def _has_mount(process: Path, source: str, number: int) -> bool:

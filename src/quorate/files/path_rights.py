@@ -11,21 +11,18 @@ The process helper loads this module, so this module uses only Python's standard
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.paths import UnsafePath, locate_file, other_writers, read_start
+from quorate.files.command_code import CodeSearch, first_line
+from quorate.files.paths import UnsafePath, locate_file, other_writers
 
-INTERPRETER: Final = re.compile(r"(ba|da|k|z)?sh|(python|pypy|perl|php|ruby|lua|tclsh)[0-9.]*|node(js)?|java")
-"""The names of programs that execute the file in their first argument."""
 RUN_REMEDY: Final = "let only root change it, or run the program as another user"
-FIRST_LINE_BYTES: Final = 256
-"""The kernel reads no more of the first line of a script."""
+_USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 _BETWEEN_PATHS: Final = re.compile(r"""[\s=:,;&|<>()"'`]+""")
 
 
@@ -48,23 +45,23 @@ def change_problem(path: str) -> str:
     return _problem(path, with_content=True)
 
 
-def command_problem(arguments: Sequence[str], working_folder: str = "/") -> str:
+def command_problem(arguments: Sequence[str], working_folder: str = "/", search_path: str = "") -> str:
     """Return who else can change the code that a command runs. The first argument is the path of the program.
 
-    The code is the program, the interpreter in its first line, and the script that an interpreter gets as argument.
-    Nobody can know which other files a program loads.
+    `files.command_code` says what counts as code. `search_path` is the command's PATH, if it is not that of the system.
     """
-    return next(filter(None, map(change_problem, _code_of(arguments, Path(working_folder)))), "")
+    code = CodeSearch(Path(working_folder), search_path or _USUAL_PATH).of_command(arguments)
+    return next(filter(None, (change_problem(str(path)) for path in code)), "")
 
 
 def named_file_problem(arguments: Sequence[str], environment: Iterable[str], working_folder: str = "/") -> str:
     """Return who else can change an existing file or folder that a command names. This is only a reason to warn.
 
-    Wrappers such as `env` and `nice` have their own syntax, so every word counts: in the arguments, in the first line
-    of the program, and in the values of `environment` (each NAME=value). The program may only write to such a file.
+    Programs have their own syntax for the files that they load, so every word counts: in the arguments, in the first
+    line of the program, and in the values of `environment` (each NAME=value). The program may only write to the file.
     """
     folder = Path(working_folder)
-    texts = (*arguments[1:], *_first_line(folder / arguments[0]), *(one.partition("=")[2] for one in environment))
+    texts = (*arguments[1:], *first_line(folder / arguments[0]), *(one.partition("=")[2] for one in environment))
     for word in (word for text in texts for word in (text, *_BETWEEN_PATHS.split(text))):
         path = str(folder / word)
         # Unlike those of `Path`, these functions raise no error for a word that is too long for a name.
@@ -72,26 +69,6 @@ def named_file_problem(arguments: Sequence[str], environment: Iterable[str], wor
         if is_named and (problem := change_problem(path)):
             return problem
     return ""
-
-
-def _first_line(program: Path) -> list[str]:
-    """Return the interpreter of a script and its arguments. Return nothing for other files."""
-    with contextlib.suppress(OSError):
-        line = os.fsdecode(read_start(str(program), FIRST_LINE_BYTES).partition(b"\n")[0])
-        if line.startswith("#!"):
-            return line[2:].split()
-    return []
-
-
-def _code_of(arguments: Sequence[str], folder: Path) -> Iterator[str]:
-    program = folder / arguments[0]
-    yield str(program)
-    yield from (str(folder / word) for word in _first_line(program)[:1])
-    if INTERPRETER.fullmatch(program.name):
-        script = next((word for word in arguments[1:] if not word.startswith("-")), "")
-        # Commands have blanks. A file that is missing now can be there when the interpreter opens it.
-        if re.fullmatch(r"\S*[./]\S*", script) or (script and os.path.lexists(folder / script)):
-            yield str(folder / script)
 
 
 def _problem(path: str, *, with_content: bool) -> str:

@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.path_rights import INTERPRETER
+from quorate.files.command_code import INTERPRETER
 from quorate.model.shown_text import printable_text
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere

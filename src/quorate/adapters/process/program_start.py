@@ -24,7 +24,8 @@ from typing import Final, NoReturn
 from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.requests import SendSignals, StartProgram
-from quorate.files.path_rights import FIRST_LINE_BYTES, RUN_REMEDY, command_problem
+from quorate.files.command_code import FIRST_LINE_BYTES
+from quorate.files.path_rights import RUN_REMEDY, command_problem
 
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """The signals that the process helper or Python ignores. A program would go on ignoring them."""
@@ -207,7 +208,8 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
     if program is None:
         raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
     # Every program of every resource type passes here, with its real user and working folder.
-    if os.geteuid() == 0 and (reason := command_problem((program, *arguments[1:]), str(Path.cwd()))):
+    command, search_path = (program, *arguments[1:]), environment.get("PATH", "")
+    if os.geteuid() == 0 and (reason := command_problem(command, str(Path.cwd()), search_path)):
         raise OSError(f"it must not run as root, because {reason}; {RUN_REMEDY}")
     try:
         os.execve(program, arguments, environment)  # noqa: S606 - a shell is what we do not want here

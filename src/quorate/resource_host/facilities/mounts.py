@@ -53,6 +53,8 @@ KILL_LIMIT_S: Final = 2.0
 """Seconds in which killed processes must have ended, before the file system is shut down although they use it."""
 RELEASE_LIMIT_S: Final = 5.0
 """Seconds in which the device must be free after the last unmount."""
+KILL_ROUNDS: Final = 3
+"""How often one stop kills processes that hide a file. Their user can start new ones."""
 MOST_NAMED: Final = 3
 """At most so many processes are named in the reason of a failed stop."""
 
@@ -307,7 +309,7 @@ class HostedMounts(Mounts):
         """
         now_s, holding = asyncio.get_running_loop().time, self._held[path]
         number = holding.number if isinstance(holding, FileSystemHolding) else 0
-        deadline_s, kill_at_s = now_s() + RELEASE_LIMIT_S, None
+        deadline_s, kill_at_s, kills_left = now_s() + RELEASE_LIMIT_S, None, KILL_ROUNDS
         try:
             while not await in_thread(file_systems.is_released, path):
                 # A killed process keeps a mount for a moment, or until the first attempt ends its wait for the server.
@@ -319,7 +321,11 @@ class HostedMounts(Mounts):
                         self._log(f"these processes keep a copy of the mount, and are ended: {', '.join(named)}")
                         kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s
                 if now_s() >= deadline_s:
-                    raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
+                    killed = await in_thread(hidden_holders.kill_suspects_of_users, path, number)
+                    if not killed or not (kills_left := kills_left - 1):
+                        raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
+                    self._log(f"these processes are killed: {', '.join(killed)}")
+                    deadline_s = now_s() + KILL_LIMIT_S
                 await asyncio.sleep(CHECK_INTERVAL_S)
         except OSError as problem:
             raise MountFailed(f"{path} cannot be opened: {problem}") from problem

@@ -1,0 +1,117 @@
+"""Find the files with the code that a command runs, also behind wrappers such as `env`, `nice` and `sh -c`.
+
+Nobody can know which other files a program loads. Wrappers that change the user, such as `runuser`, are not followed.
+
+The process helper loads this module, so this module uses only Python's standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from quorate.files.paths import read_start
+
+SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
+INTERPRETER: Final = re.compile(rf"{SHELL.pattern}|(python|pypy|perl|php|ruby|lua|tclsh)[0-9.]*|node(js)?|java")
+"""The names of programs that execute the file in their first argument."""
+WRAPPER: Final = re.compile(r"env|(io)?nice|nohup|setsid|time(out)?|flock|chrt|taskset|numactl|stdbuf|prlimit|choom")
+"""The names of programs that run their arguments as a command."""
+FIRST_LINE_BYTES: Final = 256
+"""The kernel reads no more of the first line of a script."""
+MAX_DEPTH: Final = 12
+"""Ends the search in a script that is its own interpreter."""
+_NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|[A-Z0-9_]+|exec|", re.DOTALL)
+"""What stands between a wrapper and its program: options, variables, numbers and signals."""
+
+
+def first_line(program: Path) -> list[str]:
+    """Return the interpreter of a script and its arguments. Return nothing for other files."""
+    with contextlib.suppress(OSError):
+        line = os.fsdecode(read_start(str(program), FIRST_LINE_BYTES).partition(b"\n")[0])
+        if line.startswith("#!"):
+            return line[2:].split()
+    return []
+
+
+@dataclass(frozen=True, slots=True)
+class CodeSearch:
+    """Follows a command that runs in the directory `folder`, with `search_path` as its PATH."""
+
+    folder: Path
+    search_path: str
+    depth: int = 0
+
+    def of_command(self, arguments: Sequence[str]) -> Iterator[Path]:
+        """Yield each file that may be executed, also if it is missing now. The first argument is a path."""
+        program, inner = self.folder / arguments[0], replace(self, depth=self.depth + 1)
+        yield program
+        if self.depth >= MAX_DEPTH:
+            return
+        if interpreter := first_line(program):
+            yield from inner.of_command(interpreter)
+        if WRAPPER.fullmatch(program.name):
+            yield from inner.of_wrapper(arguments[1:], program.name)
+        elif INTERPRETER.fullmatch(program.name):
+            yield from inner.of_interpreter(arguments[1:], is_shell=bool(SHELL.fullmatch(program.name)))
+
+    def of_wrapper(self, words: Sequence[str], name: str = "") -> Iterator[Path]:
+        """Follow the arguments of the wrapper `name`, or one simple command of a shell."""
+        search, awaits_lock_file = self, name == "flock"
+        for at, (before, word) in enumerate(itertools.pairwise(("", *words))):
+            if (name, before) in {("env", "-S"), ("flock", "-c")}:
+                yield from search.of_shell_line(" ".join(words[at:]))
+                return
+            if name == "env" and (before in {"-C", "--chdir"} or word.startswith("--chdir=")):
+                search = replace(search, folder=search.folder / word.removeprefix("--chdir="))
+            elif word.startswith("PATH="):
+                search = replace(search, search_path=word.removeprefix("PATH="))
+            elif _NO_PROGRAM.fullmatch(word) or (name, before) in {("env", "-u"), ("ionice", "-c"), ("time", "-o")}:
+                continue
+            elif awaits_lock_file:
+                awaits_lock_file = False
+            else:
+                yield from search.of_name(word, words[at + 1 :])
+                return
+
+    def of_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
+        """Follow a program that is searched in PATH."""
+        for folder in ("",) if "/" in name else self.search_path.split(":"):
+            program = self.folder / folder / name
+            if os.path.exists(program):  # noqa: PTH110 - `Path.exists` raises an error for a name that is too long
+                yield from self.of_command((str(program), *arguments))
+                return
+            if not folder.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local
+                yield program
+
+    def of_interpreter(self, words: Sequence[str], *, is_shell: bool) -> Iterator[Path]:
+        """Follow the arguments of an interpreter."""
+        for before, word in itertools.pairwise(("", *words)):
+            if word.startswith("-") or re.fullmatch(r"-[a-z]*[oO]" if is_shell else r"-[WX]", before):
+                continue
+            if is_shell and re.fullmatch(r"-[a-z]*c[a-z]*", before):
+                yield from self.of_shell_line(word)
+            elif re.fullmatch(r"\S*[./]\S*", word) or (word and os.path.lexists(self.folder / word)):  # code has blanks
+                yield self.folder / word
+            return
+
+    def of_shell_line(self, text: str) -> Iterator[Path]:
+        """Follow a line of simple commands. Variables, loops and further lines would need a shell."""
+        words, search = shlex.shlex(text.strip().partition("\n")[0], posix=True, punctuation_chars=True), self
+        words.whitespace_split = True
+        with contextlib.suppress(ValueError):  # a quotation goes on in the next line
+            for is_separator, command in itertools.groupby(words, lambda word: word in {";", "&", "&&", "|", "||"}):
+                match [] if is_separator else list(command):
+                    case ["cd", folder]:
+                        search = replace(search, folder=search.folder / folder)
+                    case [first, *_] if "$" in first:
+                        continue
+                    case ["." | "source", *rest] | [*rest]:
+                        yield from search.of_wrapper(rest)
