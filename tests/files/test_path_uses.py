@@ -164,6 +164,12 @@ def test_change_warns_about_the_paths_that_root_would_use(
         "sh -c 'cd DIR && ./run'",
         "sh -c '. DIR/run'",
         "env SCRIPT",
+        "perl -W DIR/run",
+        "ionice --class idle flock LOCK DIR/run",
+        "time -f %e -ao /tmp/times DIR/run",
+        "sh -c 'export PATH=DIR; A=$B run'",
+        """sh -c 'cut -d ";" /tmp/data &>/tmp/log | DIR/run'""",
+        "sh -c 'cd /tmp; exec $A/run; ~/run; sh $A/run; env PATH=$PATH true; cd $A; ./run; DIR/run; A=$(cat /tmp/a)'",
     ],
 )
 def test_wrapper_does_not_hide_the_code_of_a_user(home: Path, command: str) -> None:

@@ -477,11 +477,12 @@ def test_user_who_hides_open_files_does_not_keep_the_disk(
         waiting(*hiding(IN_SOCKET, file, NOBODY)),
         waiting(*hiding(IN_MEMORY, file, NOBODY)),
         waiting(*hiding(IN_MEMORY, tmp_path / "other", NOBODY)) as innocent,
+        waiting(*hiding(IN_SOCKET, tmp_path / "other", 1)) as daemon,
     ):
         service.send(Offline("r", 1))
         service.state(ReportedState.OFFLINE)
         assert file_systems.is_released(disk[0])
-        assert innocent.poll() is None
+        assert (innocent.poll(), daemon.poll()) == (None, None)
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)

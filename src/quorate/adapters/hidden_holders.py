@@ -29,6 +29,9 @@ IN_SOCKET: Final = "may have one of its files in a socket"
 IN_MEMORY: Final = "has one of its files in memory"
 RECEIVE_S: Final = 1.0
 """Seconds in which an ordinary program receives a file that was sent to it."""
+SAMPLES: Final = 50
+FIRST_PERSON: Final = 1000
+"""The lowest user id of a person, as in /etc/login.defs."""
 _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
 
 
@@ -68,12 +71,14 @@ def suspects(source: str, number: int) -> list[str]:
 def kill_suspects_of_users(source: str, number: int) -> list[str]:
     """Kill the processes of ordinary users that hide a file of the file system, and name them.
 
-    A file in a socket counts only if it stays there, and if no process is known to use the file system.
+    A file in a socket counts only if it stays there, and if no process is known to use the file system. Services are
+    never killed for it, because anybody can send them a file.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = IN_SOCKET if set(found.values()) == {IN_SOCKET} else IN_MEMORY
-    if chosen == IN_SOCKET:
-        time.sleep(RECEIVE_S)
+    for _ in range(SAMPLES if chosen == IN_SOCKET else 0):
+        time.sleep(RECEIVE_S / SAMPLES)
+        found = {one: chosen for one in found if _is_of_a_person(one) and _suspicion(one, source, number) == chosen}
     for process in found:
         with contextlib.suppress(OSError):
             handle = os.pidfd_open(int(process.name))
@@ -91,6 +96,16 @@ def descriptor_infos(process: Path) -> Iterator[bytes]:
     for file in (process / "fdinfo").iterdir():
         with contextlib.suppress(FileNotFoundError):
             yield file.read_bytes()
+
+
+def _is_of_a_person(process: Path) -> bool:
+    """Return False for a system user, and for the sandbox of a resource or a container of root."""
+    with contextlib.suppress(OSError):  # the process has ended
+        is_contained = (process / "ns/pid").readlink() != Path("/proc/self/ns/pid").readlink()
+        if is_contained and _namespace_owner(process) == 0:
+            return False
+        return process.stat().st_uid >= FIRST_PERSON
+    return False
 
 
 def _suspects(source: str, number: int) -> dict[Path, str]:

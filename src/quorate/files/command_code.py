@@ -22,14 +22,25 @@ from quorate.files.paths import read_start
 SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
 INTERPRETER: Final = re.compile(rf"{SHELL.pattern}|(python|pypy|perl|php|ruby|lua|tclsh)[0-9.]*|node(js)?|java")
 """The names of programs that execute the file in their first argument."""
-WRAPPER: Final = re.compile(r"env|(io)?nice|nohup|setsid|time(out)?|flock|chrt|taskset|numactl|stdbuf|prlimit|choom")
-"""The names of programs that run their arguments as a command."""
+WRAPPERS: Final = {
+    "env": r"-i?u|--unset",
+    "ionice": r"-t?c|--class",
+    "numactl": r"-[iNCmp]|--(interleave|\w+bind|preferred)",
+    "stdbuf": r"-[ioe]|--(input|output|error)",
+    "time": r"-[a-z]*[of]|--output|--format",
+    "timeout": r"-s|--signal",
+    **dict.fromkeys(("choom", "chrt", "flock", "nice", "nohup", "prlimit", "setsid", "taskset"), ""),
+}
+"""The programs that run their arguments as a command, each with its options whose values need not be numbers."""
 FIRST_LINE_BYTES: Final = 256
 """The kernel reads no more of the first line of a script."""
 MAX_DEPTH: Final = 12
 """Ends the search in a script that is its own interpreter."""
-_NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|[A-Z0-9_]+|exec|", re.DOTALL)
-"""What stands between a wrapper and its program: options, variables, numbers and signals."""
+_NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|exec|", re.DOTALL)
+"""What stands between a wrapper and its program: options, variables and numbers."""
+_SIMPLE_COMMAND: Final = re.compile(r"""(?:[^;&|'"\\]|(?<=>)[&|]|&(?=>)|\\.|'[^']*'?|"(?:[^"\\]|\\.)*"?)+""")
+_EXPANDED: Final = re.compile(r"[$`]|^[~(<>{]")
+"""Finds the words whose meaning only a shell knows."""
 
 
 def first_line(program: Path) -> list[str]:
@@ -57,10 +68,10 @@ class CodeSearch:
             return
         if interpreter := first_line(program):
             yield from inner.of_command(interpreter)
-        if WRAPPER.fullmatch(program.name):
+        if program.name in WRAPPERS:
             yield from inner.of_wrapper(arguments[1:], program.name)
         elif INTERPRETER.fullmatch(program.name):
-            yield from inner.of_interpreter(arguments[1:], is_shell=bool(SHELL.fullmatch(program.name)))
+            yield from inner.of_interpreter(arguments[1:], program.name)
 
     def of_wrapper(self, words: Sequence[str], name: str = "") -> Iterator[Path]:
         """Follow the arguments of the wrapper `name`, or one simple command of a shell."""
@@ -73,7 +84,7 @@ class CodeSearch:
                 search = replace(search, folder=search.folder / word.removeprefix("--chdir="))
             elif word.startswith("PATH="):
                 search = replace(search, search_path=word.removeprefix("PATH="))
-            elif _NO_PROGRAM.fullmatch(word) or (name, before) in {("env", "-u"), ("ionice", "-c"), ("time", "-o")}:
+            elif _NO_PROGRAM.fullmatch(word) or (before and re.fullmatch(WRAPPERS.get(name, ""), before)):
                 continue
             elif awaits_lock_file:
                 awaits_lock_file = False
@@ -84,6 +95,8 @@ class CodeSearch:
     def of_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
         """Follow a program that is searched in PATH."""
         for folder in ("",) if "/" in name else self.search_path.split(":"):
+            if _EXPANDED.search(folder + name):
+                return
             program = self.folder / folder / name
             if os.path.exists(program):  # noqa: PTH110 - `Path.exists` raises an error for a name that is too long
                 yield from self.of_command((str(program), *arguments))
@@ -91,27 +104,32 @@ class CodeSearch:
             if not folder.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local
                 yield program
 
-    def of_interpreter(self, words: Sequence[str], *, is_shell: bool) -> Iterator[Path]:
+    def of_interpreter(self, words: Sequence[str], name: str) -> Iterator[Path]:
         """Follow the arguments of an interpreter."""
+        is_shell = SHELL.fullmatch(name)
+        with_value = r"-[a-z]*[oO]" if is_shell else r"-[WX]" if name.startswith("py") else ""
         for before, word in itertools.pairwise(("", *words)):
-            if word.startswith("-") or re.fullmatch(r"-[a-z]*[oO]" if is_shell else r"-[WX]", before):
+            if word.startswith("-") or (before and re.fullmatch(with_value, before)):
                 continue
             if is_shell and re.fullmatch(r"-[a-z]*c[a-z]*", before):
                 yield from self.of_shell_line(word)
+            elif self.depth > 1 and _EXPANDED.search(word):
+                return
             elif re.fullmatch(r"\S*[./]\S*", word) or (word and os.path.lexists(self.folder / word)):  # code has blanks
                 yield self.folder / word
             return
 
     def of_shell_line(self, text: str) -> Iterator[Path]:
         """Follow a line of simple commands. Variables, loops and further lines would need a shell."""
-        words, search = shlex.shlex(text.strip().partition("\n")[0], posix=True, punctuation_chars=True), self
-        words.whitespace_split = True
+        search = self
         with contextlib.suppress(ValueError):  # a quotation goes on in the next line
-            for is_separator, command in itertools.groupby(words, lambda word: word in {";", "&", "&&", "|", "||"}):
-                match [] if is_separator else list(command):
+            for command in _SIMPLE_COMMAND.findall(text.strip().partition("\n")[0]):
+                match shlex.split(command):
                     case ["cd", folder]:
-                        search = replace(search, folder=search.folder / folder)
-                    case [first, *_] if "$" in first:
-                        continue
-                    case ["." | "source", *rest] | [*rest]:
+                        search = replace(search, folder=search.folder / ("/" if _EXPANDED.search(folder) else folder))
+                    case [word] | ["export", word] if word.startswith("PATH="):
+                        search = replace(search, search_path=word.removeprefix("PATH="))
+                    case ["." | "source", *rest] | [*rest] if "$(" not in command and "`" not in command:
                         yield from search.of_wrapper(rest)
+                    case _:
+                        return

@@ -86,10 +86,12 @@ def _problems(
 def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) -> str:
     """Return why root will not start a command. Otherwise, return why it may run the code of another user."""
     folder, environment = str(values.get("working_folder") or "/"), values.get("environment")
+    variables = list(map(str, environment)) if isinstance(environment, list) else []
+    search_path = next((one.removeprefix("PATH=") for one in variables if one.startswith("PATH=")), "")
     arguments = (shutil.which(command[0]) or command[0], *command[1:])
-    if problem := command_problem(arguments, folder):
+    if problem := command_problem(arguments, folder, search_path):
         return f"{problem}, so root will not start the program; {RUN_REMEDY}"
-    problem = named_file_problem(arguments, map(str, environment) if isinstance(environment, list) else (), folder)
+    problem = named_file_problem(arguments, variables, folder)
     return problem and f"{problem}, and can become root if the program takes code or settings from there; {RUN_REMEDY}"
 
 

@@ -57,7 +57,7 @@ def readable(what: object) -> str:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
     except Exception:  # noqa: BLE001 - the function __str__ of a resource type can raise anything
         text = type(what).__name__
-    return without_error_codes(text[:UNMASKED_LIMIT]).encode(errors="replace").decode()
+    return without_error_codes(text)[:UNMASKED_LIMIT].encode(errors="replace").decode()
 
 
 class Allowance:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -27,6 +27,7 @@ MAX_LINES: Final = 1000
 """The largest number of lines that go through the pipe in one period. This number is enough for a program that prints
 much when it starts."""
 MAX_BYTES: Final = 200_000
+LINE_LIMIT_BYTES: Final = 2000
 
 
 class Output:
@@ -42,7 +43,7 @@ class Output:
         pipe: int,
         account: Account | None = None,
         now: Callable[[], float] = time.monotonic,
-        secrets: Iterable[str] = (),
+        secrets: Sequence[str] = (),
     ) -> None:
         """Open the file, if there is one.
 
@@ -50,6 +51,8 @@ class Output:
         """
         self._stream = MaskedStream(SecretMask(secrets))
         self._path = log_path
+        self._needs_lines = bool(secrets) and not log_path
+        self._line = b""
         self._half_bytes = max(limit_bytes // 2, 1)
         self._pipe = pipe
         self._account = account if account is not None and account.user != 0 and os.geteuid() == 0 else None
@@ -70,7 +73,12 @@ class Output:
 
     def write(self, data: bytes) -> None:
         """Write output of the program to the file or the pipe, without waiting for the resource host."""
-        self._write(self._stream.feed(data))
+        masked = self._stream.feed(data)
+        if self._needs_lines:
+            # The mask holds back the beginning of a secret. Operators must not see that by where a line is divided.
+            *lines, self._line = (line[:LINE_LIMIT_BYTES] for line in (self._line + masked).split(b"\n"))
+            masked = b"".join(line + b"\n" for line in lines)
+        self._write(masked)
 
     def _write(self, data: bytes) -> None:
         if not self._path:
@@ -100,7 +108,8 @@ class Output:
 
     def close(self) -> None:
         """Report the output that was dropped last, and close the file and the pipe."""
-        self._write(self._stream.feed(b"", is_last=True))
+        rest = self._line + self._stream.feed(b"", is_last=True)
+        self._write(rest[:LINE_LIMIT_BYTES] if self._needs_lines else rest)
         self.report_loss()
         os.close(self._pipe)
         if self._file >= 0:

@@ -7,7 +7,8 @@ import os
 from collections.abc import Callable
 from typing import Final
 
-_LINE_LIMIT_BYTES: Final = 2000
+from quorate.adapters.process.output import LINE_LIMIT_BYTES
+
 _CHUNK_BYTES: Final = 65536
 _DRAIN_CHUNKS: Final = 16
 """How many chunks are still read from a pipe before it is closed. A process may write to it without end."""
@@ -72,12 +73,12 @@ class Lines:
     def feed(self, data: bytes) -> None:
         """Add data, and pass on the lines that are now complete."""
         *lines, self._rest = (self._rest + data).split(b"\n")
-        if len(self._rest) > _LINE_LIMIT_BYTES:
+        if len(self._rest) > LINE_LIMIT_BYTES:
             lines.append(self._rest)
             self._rest = b""
         for line in lines:
             if line:
-                self._on_line(line[:_LINE_LIMIT_BYTES].decode(errors="replace"))
+                self._on_line(line[:LINE_LIMIT_BYTES].decode(errors="replace"))
 
     def finish(self) -> None:
         """Pass on the last line, which may have no line end."""

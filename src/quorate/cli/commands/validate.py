@@ -16,7 +16,7 @@ import click
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
 from quorate.cli.session import Session, not_empty, reads, refuse_options
-from quorate.cli.terminal import say
+from quorate.cli.terminal import say, write_file_text
 from quorate.model.shown_text import counted
 from quorate.runtime.own_programs import python_module
 
@@ -131,8 +131,11 @@ def validate(
         from quorate.web.validation_report import report_as_html
 
         try:
-            with locate_file(str(Path(html).absolute())) as location:
-                write_file(location.folder, location.name, report_as_html(report).encode(), 0o644)
+            if html == "/dev/stdout":
+                write_file_text(report_as_html(report))
+            else:
+                with locate_file(str(Path(html).absolute())) as location:
+                    write_file(location.folder, location.name, report_as_html(report).encode(), 0o644)
         except OSError as problem:
             raise Refused(
                 [error("validation_report_not_written", where="html", file=html, problem=problem.strerror or problem)]

@@ -118,8 +118,9 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
     for node in wanted.nodes:
         found = [one for name in (node.name, *path_of(node)) for one in name_problems(name, "name", host=True)]
         yield from _placed(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
-    for domain in wanted.fault_domains.domains.values():
-        found = name_problems(domain.name, "name", host=True) + parent_problems(wanted.fault_domains.domains, domain)
+    domains = wanted.fault_domains.domains if wanted.fault_domains is not None else {}
+    for domain in domains.values():
+        found = name_problems(domain.name, "name", host=True) + parent_problems(domains, domain)
         yield from _placed(f"fault_domain/{domain.name}", found)
     for network in wanted.networks:
         found = name_problems(network.name, "name") + record_problems(NETWORK, network, NETWORK_PROPERTIES)

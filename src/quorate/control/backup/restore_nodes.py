@@ -35,7 +35,7 @@ def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_clu
         if (known := view.nodes.get(there.node)) is not None and known.record.weight != there.weight:
             yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=there.weight)
     present = view.quorum.record if view.quorum is not None else QuorumSpec()
-    if differences := [one for one in _settings(view, wanted.quorum) if one not in _settings(view, present)]:
+    if differences := [one for one in _settings(view, wanted.quorum or present) if one not in _settings(view, present)]:
         yield warning("quorum_settings_kept", where="quorum", settings=", ".join(differences))
     if not same_cluster:
         yield warning("access_not_restored", where="users")

@@ -376,7 +376,8 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
         )
         unit.guards.append(guard(key, view.nodes[present.node]))
         unit.writes.append(put(key, restored))
-    before, after = created_domains(view).domains, wanted.fault_domains.domains
+    tree = wanted.fault_domains or created_domains(view)
+    before, after = created_domains(view).domains, tree.domains
     for name, one in sorted((before | after).items()):
         if name not in before or name not in after:
             unit.items.append(
@@ -386,7 +387,7 @@ def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
             unit.items.append(RestoreItem(action="changed", kind="fault_domain", name=one.name, detail=detail))
     if before != after:
         unit.guards.append(guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains))
-        unit.writes.append(put(keys.SPEC_FAULT_DOMAINS, wanted.fault_domains))
+        unit.writes.append(put(keys.SPEC_FAULT_DOMAINS, tree))
     return [unit] if unit.writes else []
 
 

@@ -76,9 +76,9 @@ class BackupContents(MutableState):
     """
 
     nodes: list[NodeSpec] = []
-    fault_domains: FaultDomainTree = FaultDomainTree()
-    quorum: QuorumSpec = QuorumSpec()
-    """A restore only compares it."""
+    fault_domains: FaultDomainTree | None = None
+    quorum: QuorumSpec | None = None
+    """A restore only compares it. The command line of 1.0.0 sends neither of these two records."""
     cluster: ClusterSpec | None = None
     groups: dict[str, GroupSpec] = {}
     resources: dict[str, ResourceSpec] = {}
@@ -182,7 +182,8 @@ def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str],
         elif lost := ", ".join(name for name in OF_NODES if getattr(spec, name)):
             problems.append(warning("node_properties_left_out", where=spec.name, node=spec.name, properties=lost))
     wanted.nodes = list(kept.values())
-    wanted.quorum = replace(wanted.quorum, lower_priority_node=numbers.get(wanted.quorum.lower_priority_node, 0))
+    if wanted.quorum is not None:
+        wanted.quorum = replace(wanted.quorum, lower_priority_node=numbers.get(wanted.quorum.lower_priority_node, 0))
     for at, network in enumerate(wanted.networks):
         texts = {numbers[node]: text for node, text in network.interface_descriptions.items() if node in numbers}
         wanted.networks[at] = replace(network, interface_descriptions=texts)

@@ -321,11 +321,11 @@ class HostedMounts(Mounts):
                         self._log(f"these processes keep a copy of the mount, and are ended: {', '.join(named)}")
                         kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s
                 if now_s() >= deadline_s:
-                    killed = await in_thread(hidden_holders.kill_suspects_of_users, path, number)
-                    if not killed or not (kills_left := kills_left - 1):
+                    killed = await in_thread(hidden_holders.kill_suspects_of_users, path, number) if kills_left else []
+                    if not killed:
                         raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
                     self._log(f"these processes are killed: {', '.join(killed)}")
-                    deadline_s = now_s() + KILL_LIMIT_S
+                    deadline_s, kills_left = now_s() + KILL_LIMIT_S, kills_left - 1
                 await asyncio.sleep(CHECK_INTERVAL_S)
         except OSError as problem:
             raise MountFailed(f"{path} cannot be opened: {problem}") from problem
