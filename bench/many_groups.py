@@ -1,10 +1,9 @@
 """Measure how long it takes to start many groups of one resource each, and to take over a third of them.
 
-    sudo .venv/bin/python bench/many_groups.py [--groups 500] [--profile fast|default] [--runs 5] [--viewers]
+    sudo .venv/bin/python bench/many_groups.py [--groups 500] [--profile fast|default] [--runs 5]
 
 Each of three nodes has a third of the groups. A start begins with the first of the requests that bring the groups
-online, 100 groups in each request. A takeover begins when a node loses power. With `--viewers`, both other nodes
-work on as many forecasts during the takeover as all viewers together can cause.
+online, 100 groups in each request. A takeover begins when a node loses power.
 
 `pacemaker.py` measures the same for Pacemaker.
 """
@@ -17,8 +16,6 @@ import time
 from statistics import median
 
 from figures import exit_status, report
-from quorate.api.caller_limits import THREADS_OF_ROLE
-from quorate.control.execution.access import Role
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.cluster_start import wait_for_processors
@@ -63,22 +60,6 @@ MOVE_BACK = f"""{SEND}
 send([ChangeRequest(path=f"/v1/groups/g{{name}}/move", body=dict(to="node2")) for name in names[1::{NODES}]])
 """
 
-ASK = f"""
-import contextlib, threading
-from quorate.client import CallFailed, open_cluster
-from quorate.schema.previews import Forecast
-
-def ask():
-    with open_cluster() as cluster:
-        while True:
-            with contextlib.suppress(CallFailed):
-                cluster.fetch(Forecast, "forecast")
-                print("answered", flush=True)
-
-for _ in range({THREADS_OF_ROLE[Role.VIEWER]}):
-    threading.Thread(target=ask).start()
-"""
-
 
 def main() -> None:
     """Run the benchmark."""
@@ -86,7 +67,6 @@ def main() -> None:
     parser.add_argument("--groups", type=int, default=500)
     parser.add_argument("--profile", default="fast")
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--viewers", action="store_true")
     chosen = parser.parse_args()
     folder = default_folder(LAB)
     if folder.exists():
@@ -95,21 +75,15 @@ def main() -> None:
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()
-        measure(scenario, chosen.groups, chosen.profile, chosen.runs, viewers=chosen.viewers)
+        measure(scenario, chosen.groups, chosen.profile, chosen.runs)
     finally:
         clear(folder)
 
 
-def measure(scenario: Scenario, groups: int, profile: str, runs: int, *, viewers: bool) -> None:
+def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
     """Create and start the groups, switch a node off, and report the times from the logs."""
     report(f"{groups} groups: all created [{profile}]", create(scenario, groups), "s")
     report(f"{groups} groups: all started [{profile}]", start(scenario, groups), "s", STARTED_S)
-    if viewers:
-        lab, log = scenario.lab, scenario.lab.folder / "viewers.log"
-        for node in (1, 3):
-            backends.start(lab.backend, lab.machine(node), (sys.executable, "-c", ASK), log)
-        scenario.until("forecasts are answered", lambda: "answered" in log.read_text(), LIMIT_S)
-        profile += ", with viewers"
     lost = len(range(1, groups, NODES))
     times = [take_over(scenario, lost)]
     for _ in range(runs - 1):

@@ -7,6 +7,7 @@ import contextlib
 import gc
 import os
 import re
+import time
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -17,12 +18,14 @@ from starlette.routing import Route
 
 from quorate.api import caller_limits, routes
 from quorate.api.app import build_app
-from quorate.api.caller_limits import THREADS_PER_CALLER
+from quorate.api.caller_limits import THREADS_OF_ROLE
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
 from quorate.control.execution.access import Caller, Role
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources.ocf import metadata
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 
 LONGEST_STEP_S = 0.06
 METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'
@@ -88,11 +91,11 @@ async def test_work_of_a_viewer_takes_few_threads_and_ends_when_the_viewer_leave
     hang = agent.with_name("hang")
     hang.touch()
     async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
-        asking = [asyncio.create_task(viewer.get("/v1/configuration", timeout=None)) for _ in range(12)]
-        await until(lambda: len(hang.read_text().split()) >= THREADS_PER_CALLER)
+        asking = [asyncio.create_task(viewer.get("/v1/properties", timeout=None)) for _ in range(12)]
+        await until(lambda: len(hang.read_text().split()) >= THREADS_OF_ROLE[Role.VIEWER])
         assert (await operator.get("/v1/cluster")).is_success
         programs = [Path("/proc", pid) for pid in hang.read_text().split()]
-        assert len(programs) == THREADS_PER_CALLER
+        assert len(programs) == THREADS_OF_ROLE[Role.VIEWER]
         for request in asking:
             request.cancel()
         await asyncio.wait(asking)
@@ -138,7 +141,8 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
 ) -> None:
     """The list of properties took 110 ms of processor time, and a flood of it cost a node its lease."""
     steps_s: list[float] = []
-    monkeypatch.setattr(caller_limits._Share, "charge", lambda _, used_s: steps_s.append(used_s))
+    charged = caller_limits._charged
+    monkeypatch.setattr(caller_limits, "_charged", lambda work, _: charged(work, steps_s.append))
     async with rest.local() as root:
         for first in range(0, 400, 50):
             changes: list[object] = []
@@ -161,7 +165,7 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
                     if await longest_step_s(route) < LONGEST_STEP_S * slowdown():
                         break
                 else:
-                    pytest.fail(f"{route.path} must work in a thread")
+                    pytest.fail(f"{route.path} must work in a thread or in a worker")
         finally:
             gc.enable()
 
@@ -199,6 +203,17 @@ async def test_node_works_on_few_requests_of_a_viewer_at_a_time() -> None:
             assert len(started) == caller_limits.MAX_RUNNING_REQUESTS
             release.set()
     assert len(started) == 10
+
+
+async def test_cpu_time_of_threads_counts_for_the_share_of_a_viewer() -> None:
+    def compute() -> None:
+        while time.thread_time() < 0.05:
+            pass
+
+    began_s = boot_time_s()
+    with caller_limits.CallerLimits().admitted(Caller("vera", Role.VIEWER)) as share:
+        await asyncio.create_task(share.run(lambda: in_thread(compute)))
+        assert share._used_until_s >= began_s + 0.05 / caller_limits.LOOP_SHARE
 
 
 def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:

@@ -47,7 +47,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 async def preview(world: NodeInMemory, command: Command) -> Preview:
     with pytest.raises(PreviewOnly) as previewed:
         await execute(world, command, new_change_context(world, "ann", "", preview=True))
-    return await foreseeing.preview_of(world, previewed.value.changed_view, "x")
+    return foreseeing.preview_of(world, previewed.value.changed_view, "x")
 
 
 async def test_preview_of_a_drain_shows_the_steps_by_name_and_changes_nothing(world: NodeInMemory) -> None:
@@ -144,19 +144,19 @@ async def test_every_change_has_the_preview_option_except_backup_restore_and_cre
 
 
 async def test_forecast_names_the_new_owner_or_the_unserved_groups_of_each_lost_node(world: NodeInMemory) -> None:
-    found = await foreseeing.node_loss(world, "node1")
+    found = foreseeing.node_loss(world, "node1")
     assert (found.keeps_majority, found.further_losses) == (True, 0)
     assert [(s.what, s.target) for s in found.steps] == [("move", "node2"), ("start", "node2")]
     with pytest.raises(Refused, match="site"):
-        await foreseeing.site_loss(world, "moon")
+        foreseeing.site_loss(world, "moon")
     with pytest.raises(Refused, match="node9"):
-        await foreseeing.node_loss(world, "node1,node9")
-    several = await foreseeing.node_loss(world, "node1,node2")
+        foreseeing.node_loss(world, "node1,node9")
+    several = foreseeing.node_loss(world, "node1,node2")
     assert (several.keeps_majority, several.of) == (False, "the loss of nodes node1, node2")
     assert [one.group for one in several.unserved] == ["web"]
     with pytest.raises(Refused, match="no quorum storage and no witness"):
-        await foreseeing.quorum_loss(world)
-    told = await foreseeing.forecast(world)
+        foreseeing.quorum_loss(world)
+    told = foreseeing.forecast(world)
     assert [(loss.kind, loss.lost, [m.target for m in loss.moves]) for loss in told.losses] == [
         ("node", "node1", ["node2"]), ("node", "node2", []), ("node", "node3", []),
     ]  # fmt: skip
@@ -178,7 +178,7 @@ async def test_cluster_status_warns_if_a_group_has_no_failover_target(world: Nod
         await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))  # type: ignore[misc]
     told = [p.what for p in cluster_status(world).problems if p.code == "no_failover_target"]
     assert told == ["if node1 fails, no other node can run web"]
-    loss = (await foreseeing.forecast(world)).losses[0]
+    loss = foreseeing.forecast(world).losses[0]
     assert [one.group for one in loss.unserved] == ["web"]
     assert {"node2 is paused", "node3 is paused"} <= set(loss.unserved[0].why)
 
@@ -207,9 +207,9 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
             for node in (1, 2)
         ]
         await world.put((keys.SPEC_QUORUM, spec), *facts)
-        found = await foreseeing.quorum_loss(world)
+        found = foreseeing.quorum_loss(world)
         assert (found.keeps_majority, found.further_losses, found.steps) == (True, 0, ())
-        losses = (await foreseeing.forecast(world)).losses
+        losses = foreseeing.forecast(world).losses
         assert [(loss.kind, loss.lost) for loss in losses][-1] == (
             "quorum",
             "light witness" if light else "quorum storage",

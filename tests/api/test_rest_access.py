@@ -15,7 +15,7 @@ from quorate.api.app import MAX_LOGGED_CHARACTERS, MAX_SIMULTANEOUS_JOINS, build
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import (
     EVENTS_PATH,
-    MAX_UNIDENTIFIED_BODY_BYTES,
+    MAX_UNPRIVILEGED_BODY_BYTES,
     METRICS_PATH,
     OPENAPI_PATH,
     ROUTES,
@@ -91,7 +91,7 @@ async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refus
         assert codes(answer) == {"field_ill_typed", "field_missing"}
         for route in ROUTES:
             if not route.role and route.changes:
-                answer = await http.post(route.path, content=b" " * (MAX_UNIDENTIFIED_BODY_BYTES + 1))
+                answer = await http.post(route.path, content=b" " * (MAX_UNPRIVILEGED_BODY_BYTES + 1))
                 assert (answer.status_code, codes(answer)) == (413, {"body_too_large"}), route.path
 
 

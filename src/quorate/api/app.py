@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import hashlib
 import logging
 import traceback
 from collections.abc import AsyncIterator, Callable, Coroutine
@@ -22,15 +21,15 @@ from quorate.api.browsers import demand_own_page
 from quorate.api.call import ONE_CHANGE, AskNode, Call, NoInput
 from quorate.api.caller_limits import CallerLimits, Departure
 from quorate.api.forwarding import Forwarder, forwarded_caller
-from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds
+from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds, shown_problems
 from quorate.api.metrics import CONTENT_TYPE, write_metrics
-from quorate.api.openapi.document import openapi
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
     EVENT_PARAMETERS,
     EVENTS_PATH,
+    FORECAST_PATH,
     MAX_BODY_BYTES,
-    MAX_UNIDENTIFIED_BODY_BYTES,
+    MAX_UNPRIVILEGED_BODY_BYTES,
     METRICS_PATH,
     OPENAPI_PATH,
     ROUTES,
@@ -41,26 +40,24 @@ from quorate.api.routes import (
 from quorate.api.sign_in import SignIns
 from quorate.api.stream import change_stream, event_stream
 from quorate.api.text_views import accepted_width, check_length, text_of
+from quorate.api.worker_jobs import RawRequest, openapi_description, preview_response, respond
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, require_role
 from quorate.control.execution.caller_context import context_for
-from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, PreviewOnly, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, require
-from quorate.control.execution.read_context import not_formed
+from quorate.control.execution.read_context import copy_context, not_formed
 from quorate.control.execution.resource_types import with_types_read
 from quorate.control.execution.wait import node_restarted, node_stopped, wait_for, wait_until_silent
-from quorate.control.queries.forecast import preview_of
+from quorate.control.execution.worker_context import worker_context, worker_of
 from quorate.control.queries.stale_data import SILENT_S
-from quorate.model.base import Value, decode, encode, encode_all_fields, replace
+from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.messages.catalogue import http_status
 from quorate.model.nodes import NodeSpec
-from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
+from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.objects import AsOf
-from quorate.schema.previews import Preview
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.properties import PropertyList
 from quorate.schema.users import SignInRequest
@@ -76,9 +73,8 @@ REFUSED_JOIN_PAUSE_S: Final = 0.1
 """The pause after a refused join, in seconds. With this pause and MAX_SIMULTANEOUS_JOINS, at most 40 wrong tokens are
 looked up in a second. The answer to a valid token is not delayed."""
 
-MAX_PROBLEMS: Final = 200
-"""The largest number of problems in one answer. The number is limited because a request can contain a whole backup, and
-the service's event loop writes the answer."""
+MAX_URL_BYTES: Final = 16 << 10
+"""For path and query together. The longest reason needs 12,000 bytes if it is percent-encoded."""
 
 MAX_LOGGED_CHARACTERS: Final = 400
 """The largest number of characters that one refused request writes into the log."""
@@ -92,17 +88,19 @@ def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     """Return the REST application of one node."""
     join_slots, sign_ins, limits = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SignIns(context), CallerLimits()
 
-    def starlette_route(method: str, path: str, endpoint: Endpoint) -> StarletteRoute:
-        return StarletteRoute(path, _Guarded(path, endpoint, sign_ins, limits), methods=[method])
+    def starlette_route(method: str, path: str, endpoint: Endpoint, role: Role = Role.VIEWER) -> StarletteRoute:
+        return StarletteRoute(path, _Guarded(path, role, endpoint, sign_ins, limits), methods=[method])
 
     routes = [
-        starlette_route(route.method, route.path, _make_endpoint(context, forwarder, route, join_slots))
+        starlette_route(
+            route.method, route.path, _make_endpoint(context, forwarder, route, join_slots), route.preview_role
+        )
         for route in ROUTES
     ]
     routes.append(starlette_route("GET", EVENTS_PATH, _events_endpoint(context)))
-    routes.append(starlette_route("GET", OPENAPI_PATH, _openapi_response))
+    routes.append(starlette_route("GET", OPENAPI_PATH, _openapi_endpoint(context)))
     routes.append(starlette_route("GET", METRICS_PATH, _metrics_endpoint(context)))
-    routes.append(starlette_route("POST", SIGN_IN_PATH, _sign_in_endpoint(sign_ins)))
+    routes.append(starlette_route("POST", SIGN_IN_PATH, _sign_in_endpoint(sign_ins), Role.NOBODY))
     routes.append(starlette_route("DELETE", SIGN_IN_PATH, _sign_out_endpoint(sign_ins)))
     app = Starlette(routes=routes, exception_handlers={HTTPException: _no_route})
     app.router.redirect_slashes = False  # a redirection would be an answer without a list of problems
@@ -135,14 +133,14 @@ def _make_endpoint(
             if route.runs_on_named_node:  # another node may answer, and it answers with JSON
                 raise Refused([error("view_without_text", where="accept")])
             check_length(route.path, context.view, read_limit(request.query_params.get("limit")))
-        data = await _receive_body(request, route.max_body_bytes)
+        data = await _receive_body(request, route.body_limit(caller.role))
+        if route.runs_in_worker(caller.role, request.query_params):
+            return await _respond_in_worker(context, route, request, data, text_width)
         limited, ask = context_for(caller, context), _make_ask(forwarder, caller)
         demands_preview = bool(request.query_params.get("if_preview")) and not is_preview
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if demands_preview:  # the node that stops does not know what the caller has seen
-                await _demand_preview(
-                    context, route, Call(limited, caller, request.path_params, {}, NoInput(), ask), request
-                )
+                await _demand_preview(route, Call(limited, caller, request.path_params, {}, NoInput(), ask), request)
                 demands_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
             if forwarded is not None:
@@ -150,14 +148,17 @@ def _make_endpoint(
         # A thread reads and writes large bodies, because the event loop must not stop: a service without progress is
         # killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
-        body = await in_thread(read_body, data, route.input_type) if large else read_body(data, route.input_type)
+        if large:
+            body = await in_thread(read_body, data, route.input_type, is_large=True)
+        else:
+            body = read_body(data, route.input_type)
         call = Call(limited, caller, request.path_params, request.query_params, body, ask)
         if route.handler in ONE_CHANGE:
             call = replace(call, on_made=departure.allow)  # the rest of the request only waits
 
         async def handler(call: Call[Any]) -> Value:
             if demands_preview and call.made is None:  # a change that was made already is not judged again
-                await _demand_preview(context, route, call, request)
+                await _demand_preview(route, call, request)
             return await route.handler(call)
 
         try:
@@ -167,16 +168,30 @@ def _make_endpoint(
                     limited.types, lambda: call.make_once(handler, makes_one_change=one_change)
                 )
         except PreviewOnly as previewed:
-            answer = await _preview_answer(context, route, previewed)
+            answer = await _preview_answer(call, route, previewed)
         context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
         if text_width is not None:
-            return _mark_outdated(context, PlainTextResponse(await text_of(answer, text_width), headers=_NOT_STORED))
+            text = await in_thread(text_of, answer, text_width)
+            return _mark_outdated(context, PlainTextResponse(text, headers=_NOT_STORED))
         pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed
         large = large or isinstance(answer, PropertyList)  # it has megabytes in a large cluster
         content = await in_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
         return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
     return endpoint
+
+
+async def _respond_in_worker(
+    context: EventContext, route: Route, request: Request, data: bytes, text_width: int | None
+) -> Response:
+    """Let a worker answer the request. The service neither parses the body nor encodes the response."""
+    caller = caller_of(request)
+    worker = context.workers["forecast"] if route.path == FORECAST_PATH else worker_of(caller, context)
+    raw = RawRequest(ROUTES.index(route), caller, request.path_params, dict(request.query_params), data, text_width)
+    content = await worker.run(respond, worker_context(context), raw)
+    context.note("trace", "request", method=request.method, path=request.scope["path"], author=caller.name)
+    response = _json_response(content, 200) if text_width is None else PlainTextResponse(content, headers=_NOT_STORED)
+    return _mark_outdated(context, response)
 
 
 def _mark_outdated(context: EventContext, response: Response) -> Response:
@@ -205,51 +220,23 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
             raise
 
 
-async def _demand_preview(context: EventContext, route: Route, call: Call[Any], request: Request) -> None:
+async def _demand_preview(route: Route, call: Call[Any], request: Request) -> None:
     """Raise Refused if the change would do something else than the preview that the caller has seen."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except PreviewOnly as previewed:
-        now = (await _preview_answer(context, route, previewed)).preview
+        now = (await _preview_answer(call, route, previewed)).preview
         if now is not None and now.digest == request.query_params["if_preview"]:
             return
     raise Refused([error("preview_outdated", where="if_preview")])
 
 
-async def _preview_answer(context: EventContext, route: Route, previewed: PreviewOnly) -> ChangeResponse:
-    """Return the answer to a change that was only previewed."""
-    done = previewed.answer
-    assert isinstance(done, ChangeResult)
-    parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]
-    verb = parts[-1].replace("-", " ") if len(parts) > 1 else _VERBS.get(route.method, route.method)
-    found = await preview_of(context, previewed.changed_view, f"{verb} {done.name}", has_changes=previewed.has_changes)
-    found = replace(found, digest=_digest(found))
-    return ChangeResponse(
-        id=done.id,
-        name=done.name,
-        changed=False,
-        outcome="preview",
-        warnings=done.warnings,
-        preview=found,
-        objects=done.objects,
+async def _preview_answer(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
+    """Let the worker predict the effects of a change whose command has run in the service."""
+    present, index = copy_context(call.context), ROUTES.index(route)
+    return await call.worker.run(
+        preview_response, present, index, seen.answer, seen.changed_view, has_changes=seen.has_changes
     )
-
-
-def _digest(preview: Preview) -> str:
-    """Return a hash of the effects, without reasons and measured times.
-
-    The reasons can contain the reason of the request, and the times can change at any moment.
-    """
-    steps = tuple(replace(step, why=(), reason_data=(), away_ms=0) for step in preview.steps)
-    unserved, waiting = (
-        tuple(replace(one, why=(), reason_data=()) for one in found) for found in (preview.unserved, preview.waiting)
-    )
-    effects = replace(preview, as_of=_NO_TIME, steps=steps, unserved=unserved, waiting=waiting)
-    return hashlib.sha256(encode(effects)).hexdigest()
-
-
-_NO_TIME: Final = AsOf(generation=0, revision=0, age_s=0.0, answered_by="")
-_VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "delete"}
 
 
 def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
@@ -308,7 +295,6 @@ async def _forward_to_node(
 
 def _events_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        require_role(caller_of(request), Role.VIEWER)
         check_query(request.query_params, EVENT_PARAMETERS)
         if read_flag(request.query_params.get("changes"), "changes"):
             return StreamingResponse(change_stream(context.events), media_type="text/event-stream", headers=_NOT_STORED)
@@ -326,22 +312,17 @@ def _events_endpoint(context: EventContext) -> Endpoint:
 
 def _metrics_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        require_role(caller_of(request), Role.VIEWER)
         check_query(request.query_params, ())
         return Response(await write_metrics(context), headers={"content-type": CONTENT_TYPE, **_NOT_STORED})
 
     return endpoint
 
 
-async def _openapi_response(request: Request) -> Response:
-    require_role(caller_of(request), Role.VIEWER)
-    return _json_response(await in_thread(_openapi_description), 200)
+def _openapi_endpoint(context: EventContext) -> Endpoint:
+    async def endpoint(request: Request) -> Response:
+        return _json_response(await worker_of(caller_of(request), context).run(openapi_description), 200)
 
-
-def _openapi_description() -> bytes:
-    from importlib import metadata  # it loads 30 modules, which the service rarely needs
-
-    return encode(openapi(metadata.version("quorate")))
+    return endpoint
 
 
 async def _receive_body(request: Request, most: int) -> bytes:
@@ -357,7 +338,7 @@ def _sign_in_endpoint(sign_ins: SignIns) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         if not caller_of(request).is_console:
             raise Refused([error("only_for_console", where="session")])
-        body = read_body(await _receive_body(request, MAX_UNIDENTIFIED_BODY_BYTES), SignInRequest)
+        body = read_body(await _receive_body(request, MAX_UNPRIVILEGED_BODY_BYTES), SignInRequest)
         return _json_response(encode_all_fields(await sign_ins.sign_in(body)), 200)
 
     return endpoint
@@ -365,7 +346,6 @@ def _sign_in_endpoint(sign_ins: SignIns) -> Endpoint:
 
 def _sign_out_endpoint(sign_ins: SignIns) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        require_role(caller_of(request), Role.VIEWER)
         await sign_ins.sign_out(request)
         return Response(status_code=204)
 
@@ -380,13 +360,22 @@ class _Guarded:
     node.
     """
 
-    def __init__(self, pattern: str, endpoint: Endpoint, sign_ins: SignIns, limits: CallerLimits) -> None:
+    def __init__(
+        self, pattern: str, lowest_role: Role, endpoint: Endpoint, sign_ins: SignIns, limits: CallerLimits
+    ) -> None:
         self._pattern, self._endpoint, self._sign_ins, self._limits = pattern, endpoint, sign_ins, limits
+        self._lowest_role = lowest_role
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         with contextlib.ExitStack() as until_sent:
             response = await self._answer(Request(scope, receive, send), until_sent)
             await response(scope, receive, send)
+
+    async def _checked(self, request: Request) -> Response:
+        require_role(caller_of(request), self._lowest_role)
+        if len(request.scope["path"]) + len(request.scope["query_string"]) > MAX_URL_BYTES:
+            raise Refused([error("url_too_long", most=MAX_URL_BYTES)])
+        return await self._endpoint(request)
 
     async def _answer(self, request: Request, until_sent: contextlib.ExitStack) -> Response:
         pattern, sign_ins = self._pattern, self._sign_ins
@@ -404,7 +393,7 @@ class _Guarded:
             request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
             if request.method == "GET":
                 departure.allow()
-            return await departure.or_result_of(share.run(lambda: self._endpoint(request)))
+            return await departure.or_result_of(share.run(lambda: self._checked(request)))
         except Refused as refused:
             traceback.clear_frames(refused.__traceback__)  # they would keep the whole input until a collection
             status = http_status(problem.code for problem in refused.problems)
@@ -447,8 +436,7 @@ async def _no_route(request: Request, problem: Exception) -> Response:
 
 
 def _problem_response(problems: tuple[Problem, ...], status: int) -> Response:
-    shown = limited_problems(problems, lambda problem: problem, MAX_PROBLEMS)
-    return _json_response(encode_all_fields(ProblemDocument(problems=tuple(shown))), status)
+    return _json_response(encode_all_fields(ProblemDocument(problems=shown_problems(problems))), status)
 
 
 def _json_response(data: bytes, status: int) -> Response:

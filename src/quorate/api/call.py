@@ -26,10 +26,12 @@ from quorate.control.execution.read_context import ReadContext, run_in_thread
 from quorate.control.execution.repeated import check_new_change_id, find_made_change, is_recent
 from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
 from quorate.control.execution.wait import Condition, Outcome, wait_for
+from quorate.control.execution.worker_context import worker_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error, quoted
+from quorate.ports.worker import Worker
 from quorate.schema.changes import ChangeResponse
 
 I = TypeVar("I", bound=Value)
@@ -91,6 +93,11 @@ class Call(LocalValue, Generic[I]):
     def author(self) -> str:
         """Return the name of the author for the history of changes."""
         return self.caller.name
+
+    @property
+    def worker(self) -> Worker:
+        """Return the worker process for the caller's role."""
+        return worker_of(self.caller, self.context)
 
     @property
     def wait_s(self) -> float | None:

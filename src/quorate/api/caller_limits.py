@@ -1,7 +1,7 @@
 """Bound what one caller can make the service do, and end a request when its caller has left.
 
-Requests have a pool of threads of their own, so they delay no failover. Inside this pool, no caller can take the
-threads of all others, and no role can take those of a higher one.
+Work whose cost the caller can choose runs in a worker process (decision 0301). These limits are for the rest: many
+short requests, and threads that wait for programs or write the status.
 """
 
 from __future__ import annotations
@@ -20,22 +20,19 @@ from quorate.control.execution.access import Caller, Role
 from quorate.model.problems import Refused, error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import first_of
-from quorate.runtime.threads import Pool, belonging_to
+from quorate.runtime.threads import Pool, belonging_to, cpu_account
 
 T = TypeVar("T")
 
-THREADS: Final = 12
-THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3}
+THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 2, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
 """For all callers of a role together. Callers without a role are machines that join, and people who sign in."""
-THREADS_PER_CALLER: Final = 2
-THREADS_PER_ADMINISTRATOR: Final = 6
 MAX_OPEN_REQUESTS: Final = 48
 """How many requests a viewer or an operator can have open on one node, including streams of events."""
 MAX_RUNNING_REQUESTS: Final = 4
 """On how many requests of a viewer a node works at a time. Each of them can need many megabytes."""
 LOOP_SHARE: Final = 0.2
-"""The part of the event loop's time that a viewer or an operator can use for long. Further requests wait."""
-BURST_S: Final = 0.5
+"""The part of the interpreter's time that a viewer or an operator can use for long, in the event loop or in threads."""
+BURST_S: Final = 1.5
 """How far a caller can be ahead of this share before a request waits, in seconds."""
 _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 """Unidentified callers are limited by their connections. A limit for all of them together would keep new nodes out."""
@@ -51,13 +48,14 @@ class _Share:
         self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS) if role is Role.VIEWER else contextlib.nullcontext()
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
-        """Until when the caller has used up the share of the event loop, in seconds since boot."""
+        """Until when the caller has used up the share, in seconds since boot."""
 
     async def run(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Wait for the caller's turn, and then do the work of one request."""
         async with self._running:
             async with self._turn:  # so the event loop does its other work between two requests of a caller
                 await asyncio.sleep(self._used_until_s - BURST_S - boot_time_s() if self._role in _LIMITED else 0)
+            cpu_account.set(self.charge)  # each request has its own task
             with belonging_to(self._threads):
                 return await _charged(work(), self.charge)
 
@@ -88,20 +86,16 @@ class CallerLimits:
     """Counts the requests of each caller of one node, and gives them their threads."""
 
     def __init__(self) -> None:
-        self._threads = Pool(THREADS)
-        self._threads_of = {role: Pool(most, within=self._threads) for role, most in THREADS_OF_ROLE.items()}
+        self._threads_of = {role: Pool(most) for role, most in THREADS_OF_ROLE.items()}
         self._shares: dict[tuple[str, Role, bool], _Share] = {}
-        """A share is never deleted, because its threads can outlive its requests. Only administrators create names."""
+        """A share is never deleted, because it remembers the time that was used. Only administrators create names."""
 
     @contextlib.contextmanager
     def admitted(self, caller: Caller) -> Iterator[_Share]:
         """Count this block as one open request of the caller. Raises Refused if the caller has too many."""
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
-            most = THREADS_PER_ADMINISTRATOR if caller.role is Role.ADMINISTRATOR else THREADS_PER_CALLER
-            share = self._shares[key] = _Share(
-                caller.role, Pool(most, within=self._threads_of.get(caller.role, self._threads))
-            )
+            share = self._shares[key] = _Share(caller.role, self._threads_of[caller.role])
         if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS:
             raise Refused([error("too_many_requests", caller=caller.name, most=MAX_OPEN_REQUESTS)])
         share.open_requests += 1

@@ -24,12 +24,22 @@ V = TypeVar("V", bound=Value)
 
 MAX_FAULT_CHARACTERS: Final = 200
 """The largest number of characters in the description of one wrong value."""
+MAX_SHOWN_PROBLEMS: Final = 200
+MAX_BODY_VALUES: Final = 5000
+"""A command checks all values of a request in one step of the event loop."""
 
 
-def read_body(data: bytes, kind: type[V]) -> V:
+def shown_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
+    """Return as many problems as one response may have. A list that is shortened already stays as it is."""
+    if len(problems) <= MAX_SHOWN_PROBLEMS + 1:
+        return problems
+    return tuple(limited_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
+
+
+def read_body(data: bytes, kind: type[V], *, is_large: bool = False) -> V:
     """Return the value in the JSON body of a request. Raise Refused with all problems.
 
-    An empty body means a value without fields.
+    An empty body means a value without fields. With `is_large`, the body can have any number of values.
     """
     try:
         raw = msgspec.json.decode(data) if data.strip() else {}
@@ -37,7 +47,18 @@ def read_body(data: bytes, kind: type[V]) -> V:
         raise Refused([error("body_not_json", where="body", problem=problem)]) from problem
     if not isinstance(raw, dict):
         raise Refused([error("body_not_object", where="body")])
+    if not is_large and _has_too_many_values(raw):
+        raise Refused([error("too_many_values", where="body", most=MAX_BODY_VALUES)])
     return read_fields(raw, kind)
+
+
+def _has_too_many_values(raw: object) -> bool:
+    values = [raw]
+    for value in values:
+        values.extend(value.values() if isinstance(value, dict) else value if isinstance(value, list) else ())
+        if len(values) > MAX_BODY_VALUES:
+            return True
+    return False
 
 
 def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:

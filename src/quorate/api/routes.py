@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from quorate.api.call import (
@@ -33,6 +33,7 @@ from quorate.api.handlers import (
     validation_handlers,
 )
 from quorate.api.handlers.several_changes import make_several_changes
+from quorate.api.inputs import read_flag
 from quorate.control.cluster import (
     alert_receivers,
     certificate,
@@ -76,8 +77,8 @@ from quorate.schema.changes import ChangeResponse
 Handler = Callable[[Any], Awaitable[Value]]
 
 MAX_BODY_BYTES: Final = 1 << 20
-MAX_UNIDENTIFIED_BODY_BYTES: Final = 64 << 10
-"""The largest body of a request that needs no certificate, in bytes."""
+MAX_UNPRIVILEGED_BODY_BYTES: Final = 64 << 10
+"""The largest body that the service parses for a caller who is no administrator, in bytes."""
 MAX_CONFIGURATION_BYTES: Final = 4 << 20
 """The largest body of a request that contains a configuration file, in bytes."""
 MAX_RESTORE_BYTES: Final = 64 << 20
@@ -104,6 +105,21 @@ class Route(LocalValue, dict=True):
     max_body_bytes: int = MAX_BODY_BYTES
     """The largest body of a request, in bytes. The limit is higher for a route whose input or answer is a whole
     backup."""
+    in_worker: bool = False
+    """True if a worker process answers every request. The handler then gets only a `worker_context`."""
+
+    def body_limit(self, role: Role) -> int:
+        """Return the largest body that a caller with this role may send, in bytes."""
+        return self.max_body_bytes if role is Role.ADMINISTRATOR or self.in_worker else MAX_UNPRIVILEGED_BODY_BYTES
+
+    def runs_in_worker(self, role: Role, query: Mapping[str, str]) -> bool:
+        """Return True if a worker process answers this request as a whole.
+
+        The preview of an administrator can ask other nodes and try disks, so a worker only predicts its effects.
+        """
+        if read_flag(query.get("preview"), "preview"):
+            return role < Role.ADMINISTRATOR
+        return self.in_worker or (self.path == HISTORY_PATH and bool(query.get("text")))
 
     @property
     def preview_role(self) -> Role:
@@ -146,8 +162,12 @@ def _read_route(path: str, handler: Handler, *query: str) -> Route:
     return Route("GET", path, Role.VIEWER, handler, query)
 
 
+def _worker_route(path: str, handler: Handler, *query: str) -> Route:
+    return Route("GET", path, Role.VIEWER, handler, query, in_worker=True)
+
+
 def _public_route(method: str, path: str, handler: Handler) -> Route:
-    return Route(method, path, Role.NOBODY, handler, max_body_bytes=MAX_UNIDENTIFIED_BODY_BYTES)
+    return Route(method, path, Role.NOBODY, handler, max_body_bytes=MAX_UNPRIVILEGED_BODY_BYTES)
 
 
 def _operator_route(
@@ -162,6 +182,8 @@ def _administrator_route(method: str, path: str, handler: Handler, *query: str) 
     return Route(method, path, Role.ADMINISTRATOR, handler, (*CHANGE_PARAMETERS, *query))
 
 
+FORECAST_PATH: Final = "/v1/forecast"
+HISTORY_PATH: Final = "/v1/history"
 SIGN_IN_LINK_PATH: Final = "/v1/sign-in-link"
 
 _SINGLE_ROUTES: Final = (
@@ -203,7 +225,7 @@ _SINGLE_ROUTES: Final = (
         ("reason",),
         max_body_bytes=MAX_RESTORE_BYTES,
     ),
-    _read_route("/v1/configuration", configuration_handlers.export_file, "managed_by", "states"),
+    _worker_route("/v1/configuration", configuration_handlers.export_file, "managed_by", "states"),
     Route(
         "POST",
         "/v1/configuration/apply",
@@ -217,17 +239,18 @@ _SINGLE_ROUTES: Final = (
         "/v1/configuration/compare",
         Role.VIEWER,
         configuration_handlers.compare_file,
+        in_worker=True,
         max_body_bytes=MAX_CONFIGURATION_BYTES,
     ),
     _administrator_route("POST", "/v1/cluster/stop", cluster_handlers.stop_cluster),
     _administrator_route("POST", "/v1/cluster/destroy", cluster_handlers.destroy_cluster),
     _read_route("/v1/nodes", answer_of(objects.list_nodes)),
     _read_route("/v1/nodes/{name}", object_handlers.show_node, "all"),
-    _read_route("/v1/forecast", answer_of(forecast.forecast)),
-    _read_route("/v1/what-if/node-loss/{name}", answer_of(forecast.node_loss)),
-    _read_route("/v1/what-if/quorum-loss", answer_of(forecast.quorum_loss)),
-    _read_route("/v1/what-if/site-loss/{name}", answer_of(forecast.site_loss)),
-    _read_route("/v1/what-if/domain-loss/{name}", answer_of(forecast.domain_loss)),
+    _worker_route(FORECAST_PATH, answer_of(forecast.forecast)),
+    _worker_route("/v1/what-if/node-loss/{name}", answer_of(forecast.node_loss)),
+    _worker_route("/v1/what-if/quorum-loss", answer_of(forecast.quorum_loss)),
+    _worker_route("/v1/what-if/site-loss/{name}", answer_of(forecast.site_loss)),
+    _worker_route("/v1/what-if/domain-loss/{name}", answer_of(forecast.domain_loss)),
     _read_route("/v1/nodes/{name}/explanation", answer_of(explain.explain_node_view)),
     _administrator_route(
         "PATCH",
@@ -432,9 +455,9 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/availability", cluster_handlers.list_availability, "month"),
     _read_route("/v1/operations", answer_of(operations.list_operations)),
     _operator_route("/v1/operations/{name}/cancel", change_by(operations.cancel_operation)),
-    _read_route("/v1/history", backup_handlers.list_history, "object", "text", "after", "limit"),
-    _read_route("/v1/history/diff", backup_handlers.show_difference, "since", "until", "object"),
-    _read_route("/v1/history/{name}", answer_of(past_changes.show_change)),
+    _read_route(HISTORY_PATH, backup_handlers.list_history, "object", "text", "after", "limit"),
+    _worker_route("/v1/history/diff", backup_handlers.show_difference, "since", "until", "object"),
+    _worker_route("/v1/history/{name}", answer_of(past_changes.show_change)),
     _administrator_route("POST", "/v1/history/{name}/revert", backup_handlers.revert_change),
     Route("POST", "/v1/tokens", Role.ADMINISTRATOR, joining_handlers.create_token, ("reason",)),
     Route("GET", "/v1/tokens", Role.ADMINISTRATOR, answer_of(join_tokens.list_tokens)),

@@ -15,7 +15,6 @@ from quorate.control.execution.list_part import MAX_LIMIT
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quoted
-from quorate.runtime.threads import in_thread
 
 MAX_OBJECTS: Final = 500
 """The largest number of groups or resources in a list that is returned as text."""
@@ -53,12 +52,8 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
         raise _too_long()
 
 
-async def text_of(value: Value, width: int) -> str:
+def text_of(value: Value, width: int) -> bytes:
     """Return a view as text. Raise Refused if this view has no form as text, or if the text is too long."""
-    return await in_thread(_text_of, value, width)
-
-
-def _text_of(value: Value, width: int) -> str:
     from quorate.output.render import coloured_text, plain_lines
     from quorate.output.views import NoPage, page_of
 
@@ -69,7 +64,7 @@ def _text_of(value: Value, width: int) -> str:
     text = "".join(f"{line}\n" for line in plain_lines(page))
     if len(text) > MAX_CHARACTERS:
         raise _too_long()
-    return coloured_text(page, width) if width else text
+    return (coloured_text(page, width) if width else text).encode()
 
 
 def _too_long() -> Refused:

@@ -25,7 +25,9 @@ MAX_PROBLEMS: Final = 10
 MAX_NAME_LENGTH: Final = 64
 """The largest number of characters of a name that are shown or compared."""
 MAX_COMPARED_NAMES: Final = 200
-"""The largest number of names that are compared with an unknown name. Each comparison takes up to 0.1 ms."""
+"""The largest number of names that are compared with an unknown name. This only counts their letters."""
+MAX_ALIGNED_NAMES: Final = 8
+"""In how many of these names the order of the letters is compared, too. That can take milliseconds for each name."""
 
 
 class Severity(enum.Enum):
@@ -104,7 +106,14 @@ def similar_name(name: str, known: Iterable[str]) -> str:
     def likeness(entry: str) -> tuple[int, int]:
         return (entry[:3] == wrong[:3]) + (entry[-3:] == wrong[-3:]), -abs(len(entry) - len(wrong))
 
-    near = difflib.get_close_matches(wrong, heapq.nlargest(MAX_COMPARED_NAMES, folded, likeness), n=1)
+    matcher = difflib.SequenceMatcher(b=wrong)
+
+    def shared_letters(entry: str) -> tuple[float, str]:
+        matcher.set_seq1(entry)
+        return matcher.quick_ratio(), entry
+
+    candidates = heapq.nlargest(MAX_COMPARED_NAMES, folded, likeness)
+    near = difflib.get_close_matches(wrong, heapq.nlargest(MAX_ALIGNED_NAMES, candidates, shared_letters), n=1)
     return folded[near[0]] if near else ""
 
 

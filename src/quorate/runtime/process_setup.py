@@ -119,6 +119,11 @@ def reset_priority() -> None:
     _take(0, 0)
 
 
+def lower_priority(nice: int) -> None:
+    """Give this process and its session a positive nice value, and make it the first victim of the OOM killer."""
+    _take(nice, 1000)
+
+
 def can_raise_priority() -> bool:
     """Return True if this process may raise priorities. The check itself raises the priority of this process."""
     try:

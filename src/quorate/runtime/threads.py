@@ -3,8 +3,8 @@
 A task belongs to a `Pool`, which limits the threads of all its tasks, and of the tasks that they start. A task without
 a pool gets a thread at once. That is right for a failover, and for a process that does only one thing.
 
-Nothing can end a thread from outside. So long work calls `stop_if_abandoned` between its steps, and work keeps its
-place in the pool until it has really ended.
+Nothing can end a thread from outside. So work that waits calls `stop_if_abandoned`, and keeps its place in the pool
+until it has really ended. A long computation for a caller belongs in a worker process (`ports.worker`).
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar, copy_context
 from functools import partial
@@ -42,6 +43,8 @@ class Pool:
 
 _pool: Final = ContextVar[Pool | None]("pool", default=None)
 _abandoned: Final = ContextVar[threading.Event | None]("abandoned", default=None)
+cpu_account: Final = ContextVar[Callable[[float], None] | None]("CPU account", default=None)
+"""If a task sets this function, its event loop calls it with the CPU time of each thread of the task, in seconds."""
 
 
 @contextlib.contextmanager
@@ -87,7 +90,7 @@ def stop_if_abandoned() -> None:
 
 def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
     """Run `work` in a new thread, outside all pools. A process that ends does not wait for a `daemon`."""
-    loop = asyncio.get_running_loop()
+    loop, charge = asyncio.get_running_loop(), cpu_account.get()
     done: asyncio.Future[T] = loop.create_future()
     done.add_done_callback(lambda _: done.cancelled() or done.exception())  # it is no fault if nobody waits any more
 
@@ -97,6 +100,8 @@ def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False)
         except BaseException as raised:  # noqa: BLE001 - it is passed on to the task that waits
             settle = partial(done.set_exception, raised)
         with contextlib.suppress(RuntimeError):  # the loop is closed
+            if charge is not None:
+                loop.call_soon_threadsafe(charge, time.thread_time())
             loop.call_soon_threadsafe(settle)
 
     threading.Thread(target=carry_out, name=name, daemon=daemon).start()

@@ -14,7 +14,7 @@ from quorate.web.pages.trouble import ShownLog, shown_log
 from quorate.web.service import NotDone, Service
 
 LAST_LINES: Final = 5
-LAST_LIMIT_S: Final = 1.0
+LAST_LIMIT_S: Final = 2.0
 """A page about something else waits no longer for a log, because a node can be slow."""
 MOST_LINES: Final = 200
 

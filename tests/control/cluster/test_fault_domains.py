@@ -19,6 +19,7 @@ from quorate.control.history.revert import revert_change
 from quorate.control.nodes.properties import change_node
 from quorate.control.queries.forecast import domain_loss, forecast
 from quorate.model.base import decode, encode
+from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
@@ -134,11 +135,13 @@ async def test_fault_domains_cannot_be_in_two_places_or_vanish_with_their_nodes(
 async def test_forecast_covers_the_loss_of_a_rack_with_several_nodes(world: NodeInMemory) -> None:
     for node, rack in ((1, "rack1"), (2, "rack1"), (3, "rack2")):
         await put_node(world, f"node{node}", fault_domain=[rack])
-    found = await forecast(world)
+    found = forecast(world)
     assert [(loss.kind, loss.lost, loss.keeps_majority) for loss in found.losses if loss.kind != "node"] == [
         ("rack", "rack1", False)
     ]
-    assert not (await domain_loss(world, "Rack1")).keeps_majority
-    assert (await domain_loss(world, "rack2")).keeps_majority
+    assert not domain_loss(world, "Rack1").keeps_majority
+    assert domain_loss(world, "rack2").keeps_majority
     await create(world, "empty")
-    assert [p.code for p in await problems_of(world, domain_loss(world, "empty"))] == ["fault_domain_empty"]
+    with pytest.raises(Refused) as refused:
+        domain_loss(world, "empty")
+    assert [p.code for p in refused.value.problems] == ["fault_domain_empty"]

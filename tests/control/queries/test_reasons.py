@@ -57,14 +57,14 @@ async def test_preview_has_the_reasons_as_data_for_moves_and_for_groups_that_wai
     change = new_change_context(world, "ann", "", preview=True)
     with pytest.raises(PreviewOnly) as previewed:
         await execute(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o), change)
-    move = (await preview_of(world, previewed.value.changed_view, "x")).steps[0]
+    move = preview_of(world, previewed.value.changed_view, "x").steps[0]
     assert [(one.code, one.node) for one in move.reason_data] == [("node_draining", "node1"), ("only_one", "node2")]
     assert tuple(one.text for one in move.reason_data) == move.why[1:], "the first sentence is the cause"
     await run(world, lambda v, o: nodes.pause_node(v, "node2", o))
-    assert PAUSED in (await node_loss(world, "node1")).unserved[0].reason_data
+    assert PAUSED in node_loss(world, "node1").unserved[0].reason_data
 
 
 async def test_forecast_has_its_many_reasons_only_as_sentences(world: NodeInMemory) -> None:
-    move = (await forecast(world)).losses[0].moves[0]
+    move = forecast(world).losses[0].moves[0]
     assert move.why
     assert not move.reason_data

@@ -89,19 +89,19 @@ async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeI
         await database.reports(node, position=(1, 9), highest=(1, 9))
     await database.details(1, lags={"node2": FAR})
     delay = "but the failover waits until node2 has applied its log (it is 200 MiB, 7 s behind)"
-    text = "\n".join(plain_lines(page_of(await node_loss(world, "node1"))))
+    text = "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
     assert "group db moves from node1 to node3" in text
     assert delay in text
-    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(await forecast(world))))
+    assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(forecast(world))))
 
 
 async def test_what_if_says_that_commits_would_wait_without_the_last_required_replica(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(required_standbys=1)
-    assert not (await node_loss(world, "node2")).commits_wait
+    assert not node_loss(world, "node2").commits_wait
     await database.relies_on(1, 2)
     words = "commits in group db wait, because too few replicas are left"
-    assert words in "\n".join(plain_lines(page_of(await node_loss(world, "node2"))))
-    found = await forecast(world)
+    assert words in "\n".join(plain_lines(page_of(node_loss(world, "node2"))))
+    found = forecast(world)
     assert [loss.lost for loss in found.losses if loss.commits_wait] == ["node2"]
     assert f"without node2: {words}" in "\n".join(plain_lines(page_of(found)))
 
@@ -128,10 +128,10 @@ async def test_what_if_counts_no_stalled_replica_after_the_loss_of_the_primary(w
     database = await DatabaseGroup(world).start(required_standbys=1)
     for node in (1, 2, 3):
         await database.reports(node, position=(1, 9), highest=(1, 9))
-    assert "commits" not in "\n".join(plain_lines(page_of(await node_loss(world, "node1"))))
+    assert "commits" not in "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
     await database.relies_on(1, 2)
     await database.details(3, stall="it is paused")
-    text = "\n".join(plain_lines(page_of(await node_loss(world, "node1"))))
+    text = "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
     assert "but commits then wait" in text
     assert "only node2 has a replica of resource server that is not stalled" in text
 

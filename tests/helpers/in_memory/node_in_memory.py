@@ -14,10 +14,12 @@ from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import get_args
 
 from twins.alerts_memory import MemoryAlertSender
 from twins.fencing_memory import MemoryAgents
 from twins.store_memory import MemoryClient, MemoryStore
+from twins.worker_memory import MemoryWorker
 
 from quorate.adapters import pki, sealing
 from quorate.certificates import read_certificate
@@ -48,6 +50,7 @@ from quorate.node.keys.key_files import first_keys, make_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.service.support_data import SupportData
 from quorate.ports.secret_keys import SecretKeys
+from quorate.ports.worker import Worker, WorkerName
 from quorate.schema.events import Event
 from quorate.schema.probes import ProbePlan, SentProbes
 from quorate.schema.support import MachineDescription
@@ -96,7 +99,8 @@ class NodeInMemory:
         self.store: MemoryClient = self.engine.client("faces")
         self._chance = itertools.count(1)
         self.newest_witness_log = SeenWitnessLog(self.signer._file_paths.seen_witness_log).newest
-        self.support = SupportData(self.signer._file_paths, self.view, self.secret_keys)
+        self.workers: dict[WorkerName, Worker] = {name: MemoryWorker() for name in get_args(WorkerName)}
+        self.support = SupportData(self.signer._file_paths, self.view, self.secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self.support.read_log, self.support.read_resource_log
 
     @property

@@ -13,6 +13,7 @@ from quorate.api.handlers.can_run_handlers import (
     running_copies,
 )
 from quorate.api.handlers.configuration_input import read_configuration
+from quorate.api.inputs import shown_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, objections_of_types
 from quorate.control.configuration.commands import FileInput
 from quorate.control.configuration.present import desired_state, present_configuration, secret_notes
@@ -20,13 +21,14 @@ from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused, in_order
 from quorate.control.execution.lookup import find_resource
-from quorate.control.execution.read_context import ReadContext, as_of, copy_context, not_formed, run_in_thread
+from quorate.control.execution.read_context import as_of, copy_context, not_formed
 from quorate.control.groups.second_copy import Copies
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.names import full_name
+from quorate.ports.worker import by_reference
 from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import CanRunRequest
 from quorate.schema.changes import ChangeResponse
@@ -39,36 +41,31 @@ MAX_PLANS: Final = 20
 
 async def export_file(call: Call[NoInput]) -> ConfigurationText:
     """Return the configuration of the cluster as a file that people can edit. With `managed_by`, only its objects."""
-    types, mark = call.context.types, call.query.get("managed_by")
-
-    def export(context: ReadContext) -> ConfigurationText:
-        view = context.view
-        if view.cluster is None:
-            raise not_formed(context)
-        found = present_configuration(view, types, mark, states=call.flag("states"))
-        comments = [
-            f"Configuration of cluster {view.cluster.record.name}.",
-            "Change this file, look at the plan, and then let the cluster follow:",
-            "  quorate apply -f FILE --preview",
-            "  quorate apply -f FILE",
-        ]
-        notes = secret_notes(view, found)
-        if notes:
-            comments += ["", "The values of secrets are not in this file. These commands set them:"]
-            comments += [f"  {note}" for note in notes]
-        return ConfigurationText(as_of=as_of(context), text=write_file(found, comments))
-
-    return await run_in_thread(export, call.context)
+    context, view = call.context, call.context.view
+    if view.cluster is None:
+        raise not_formed(context)
+    found = present_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
+    comments = [
+        f"Configuration of cluster {view.cluster.record.name}.",
+        "Change this file, look at the plan, and then let the cluster follow:",
+        "  quorate apply -f FILE --preview",
+        "  quorate apply -f FILE",
+    ]
+    notes = secret_notes(view, found)
+    if notes:
+        comments += ["", "The values of secrets are not in this file. These commands set them:"]
+        comments += [f"  {note}" for note in notes]
+    return ConfigurationText(as_of=as_of(context), text=write_file(found, comments))
 
 
 async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDifference:
     """Return the differences between the cluster and a configuration file."""
-    wanted, content = await in_thread(read_configuration, call.body.text)
+    wanted, content = read_configuration(call.body.text)
     if content.problems:
         raise Refused(_with_lines(content, content.problems))
-    context = copy_context(call.context)
-    objects, problems = await in_thread(compare_configuration, context.view, wanted, call.step_context())
-    return ConfigurationDifference(as_of=as_of(context), objects=objects, problems=_with_lines(content, problems))
+    objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
+    shown = shown_problems(_with_lines(content, problems))
+    return ConfigurationDifference(as_of=as_of(call.context), objects=objects, problems=shown)
 
 
 async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
@@ -76,7 +73,7 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     if call.made is not None:
         return await call.run_change(_use_once(Change((), (), call.made.answer)))
     context = call.context
-    wanted, content = await in_thread(read_configuration, call.body.text)
+    wanted, content = await call.worker.run(read_configuration, call.body.text)
     objections = dict[str, Sequence[Problem]]()
     if not call.flag("ignore_agent"):
         view = copy_context(context).view
@@ -133,11 +130,20 @@ class _PlanOutdated(Exception):
 async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> Change[ChangeResult]:
     """Return the change that the file asks for. Raise Refused with all problems.
 
-    For hundreds of new groups, this takes seconds. Therefore a thread does it, on a copy of the replica.
+    For hundreds of new groups, this takes seconds. Therefore a worker does it, on a copy of the replica.
     """
-    view = copy_context(call.context).view
+    context = call.context
+    lent = replace(
+        call.change_context(), types=by_reference(context.types), secret_keys=by_reference(context.secret_keys)
+    )
+    return await call.worker.run(_make_plan, copy_context(context).view, given, content, lent)
+
+
+def _make_plan(
+    view: ClusterView, given: FileInput, content: FileContent, change_context: ChangeContext
+) -> Change[ChangeResult]:
     try:
-        change = await in_thread(apply_configuration, view, given, call.change_context())
+        change = apply_configuration(view, given, change_context)
     except Refused as refused:
         raise Refused(_with_lines(content, (*content.problems, *refused.problems))) from refused
     if content.problems:

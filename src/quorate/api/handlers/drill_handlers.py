@@ -7,7 +7,6 @@ from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
 from quorate.core.drills import objections
 from quorate.model.problems import Problem, Refused
-from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import NewDrill
 
@@ -31,8 +30,8 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
 
 
 async def _objections(call: Call[NewDrill]) -> list[Problem]:
-    """Return every reason why the drill may not begin now. A thread finds them, because the forecast takes a second."""
+    """Return every reason why the drill may not begin now. A worker finds them, because the forecast takes a second."""
     context = call.context
     present, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.requested_drill(present, call.body, call.change_context())
-    return await in_thread(objections, present, drill, decision_time_at(present, wall_s, {}))
+    return await call.worker.run(objections, present, drill, decision_time_at(present, wall_s, {}))

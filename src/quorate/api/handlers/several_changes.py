@@ -6,6 +6,7 @@ too, and each change sees what the changes before it have written.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Final, Protocol
 from urllib.parse import unquote
@@ -20,7 +21,7 @@ from quorate.control.execution.lookup import find_group, find_resource
 from quorate.control.execution.wait import Condition, all_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
 from quorate.model.shown_text import counted
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
@@ -105,10 +106,13 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
         changed = set[str]()
         if not 1 <= len(wanted) <= MAX_CHANGES:
             raise Refused([error("change_count", where="changes", given=len(wanted), most=MAX_CHANGES)])
-        for number, request in enumerate(wanted):
+        routed = [_route_of(known, request) for request in wanted]
+        _require_roles(call, [route for route, _ in routed])
+        for number, (request, (route, path)) in enumerate(zip(wanted, routed, strict=True)):
+            await asyncio.sleep(0)  # a hundred changes must not be one step of the event loop
             try:
                 _demand_known_resource(call.context.view, request, changed)
-                parts += await _note(call, known, request)
+                parts += await _note(call, route, path, request)
             except Refused as refused:
                 problems += _at(number, refused.problems)
         if problems:
@@ -128,7 +132,7 @@ def _demand_known_resource(view: ClusterView, request: ChangeRequest, changed: s
     The type of the resource judges new properties by the present ones, so it would judge wrong ones. `changed` has the
     ids of the touched resources.
     """
-    kind, *names = [unquote(part).casefold() for part in request.path.split("/")[2:]] or [""]
+    kind, *names = [unquote(part).casefold() for part in request.path.split("/", 4)[2:4]] or [""]
     spec = find_resource(view, names[0], []) if kind == "resources" and names else None
     # A name that means no resource now could mean one that an earlier request creates, renames or moves.
     is_touched = spec.id in changed if spec is not None else bool(changed)
@@ -139,21 +143,35 @@ def _demand_known_resource(view: ClusterView, request: ChangeRequest, changed: s
         changed.add(spec.id if spec is not None else "")
 
 
-async def _note(call: Call[SeveralChanges], known: tuple[SingleRoute, ...], request: ChangeRequest) -> list[_Part]:
+def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[SingleRoute | None, dict[str, str]]:
+    """Return the route of a request, and the names in its path."""
+    for route in known:
+        if route.method == request.method and (names := _names_in(route.path, request.path)) is not None:
+            return route, names
+    return None, {}
+
+
+def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | None]) -> None:
+    """Raise Refused with each change that the caller may not make. This comes before any name is looked up."""
+    problems = list[Problem]()
+    for number, route in enumerate(routes):
+        try:
+            if route is not None:
+                require_role(call.caller, route.preview_role if call.is_preview else route.role)
+        except Refused as refused:
+            problems += _at(number, refused.problems)
+    if problems:
+        raise Refused(problems)
+
+
+async def _note(
+    call: Call[SeveralChanges], route: SingleRoute | None, path: dict[str, str], request: ChangeRequest
+) -> list[_Part]:
     """Return the change that a request would make. Raises Refused."""
-    route, path = next(
-        (
-            (route, found)
-            for route in known
-            if route.method == request.method and (found := _names_in(route.path, request.path)) is not None
-        ),
-        (None, {}),
-    )
     if route is None:
         raise Refused(
             [error("change_not_combinable", where="path", method=quoted(request.method), path=quoted(request.path))]
         )
-    require_role(call.caller, route.preview_role if call.is_preview else route.role)
     passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
     query = {name: value for name, value in call.query.items() if name in passed}
     body = read_fields(request.body, route.input_type)
@@ -165,7 +183,8 @@ async def _note(call: Call[SeveralChanges], known: tuple[SingleRoute, ...], requ
 
 def _names_in(pattern: str, path: str) -> dict[str, str] | None:
     """Return the names in a path, or None if the path does not belong to this route."""
-    wanted, given = pattern.split("/"), path.split("/")
+    wanted = pattern.split("/")
+    given = path.split("/", len(wanted))
     if len(wanted) != len(given):
         return None
     pairs = list(zip(wanted, given, strict=True))
@@ -181,6 +200,9 @@ def _combined(
     combined, problems = CombinedChange(view), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):
+        if number - len(done) >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
+            problems.append(error("more_problems", more="perhaps more problems"))
+            break
         try:
             change = part.command(combined.view, replace(change_context, id=part.id))
             combined.add(change)

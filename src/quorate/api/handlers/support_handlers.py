@@ -16,6 +16,8 @@ from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
 USUAL_LINES: Final = 30
+LOG_LIMIT_S: Final = 6.0
+"""The longest wait for the lines of another node, which may have to start its worker process first."""
 
 
 async def describe_machine(call: Call[NoInput]) -> MachineDescription:
@@ -50,7 +52,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
             return await context.read_resource_log(request)
         if node.node not in view.authority.up():
             return None
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request))
+        answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_LIMIT_S)
         try:
             return decode(answer, ResourceLog, node.name) if answer is not None else None
         except Damaged:

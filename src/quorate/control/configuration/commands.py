@@ -27,7 +27,6 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.secret import Secret
-from quorate.runtime.threads import stop_if_abandoned
 from quorate.schema.configuration import Configuration, Settings
 
 Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec
@@ -77,7 +76,6 @@ class FileCommands:
 
         `part` tells several new objects at one path apart, because each of them gets an id.
         """
-        stop_if_abandoned()
         own = str(uuid5(UUID(self._change_context.id), path + part))
         try:
             change = command(self.view, *given, replace(self._change_context, id=own))

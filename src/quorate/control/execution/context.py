@@ -5,6 +5,7 @@ The service implements `Context`. Tests use a twin of `Context`.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Literal, Protocol
 
 from quorate.control.execution.access import Caller
@@ -24,6 +25,7 @@ from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import Store
+from quorate.ports.worker import Worker, WorkerName
 from quorate.schema.probes import ProbePlan, SentProbes
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 from quorate.schema.validation import MachineFacts
@@ -79,6 +81,10 @@ class Context(ReadContext, Protocol):
     @property
     def secret_keys(self) -> SecretKeys:
         """Return the keys with which this node encrypts and decrypts secrets."""
+
+    @property
+    def workers(self) -> Mapping[WorkerName, Worker]:
+        """Return the worker processes of this node."""
 
     def caller_with_key(self, key: str) -> Caller:
         """Return the node or person whose public key has this SHA-256 hash.

@@ -76,7 +76,7 @@ def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> Typed
 
     Call this function only in the service's event loop.
     """
-    return _ContextCopy(
+    return ContextCopy(
         node=context.node,
         types=types,
         view=context.view.copy_with_writes(()),
@@ -88,7 +88,9 @@ def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> Typed
     )
 
 
-class _ContextCopy(LocalValue):
+class ContextCopy(LocalValue):
+    """Implements `TypedReadContext` with fixed values."""
+
     node: int
     view: ClusterView
     types: TypeCatalogue
@@ -99,18 +101,23 @@ class _ContextCopy(LocalValue):
     _processes: Mapping[str, int]
 
     def replica_age_s(self) -> float:
+        """See `ReadContext.replica_age_s`."""
         return self._replica_age_s
 
     def store_problems(self) -> tuple[Problem, ...]:
+        """See `ReadContext.store_problems`."""
         return self._store_problems
 
     def votes_waiting(self) -> str:
+        """See `ReadContext.votes_waiting`."""
         return self._votes_waiting
 
     def wall_time_s(self) -> float:
+        """See `ReadContext.wall_time_s`."""
         return self._wall_time_s
 
     def processes(self) -> Mapping[str, int]:
+        """See `ReadContext.processes`."""
         return self._processes
 
 

@@ -23,7 +23,7 @@ from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE, find_common
-from quorate.model.problems import Problem, Refused, error
+from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error
 from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
@@ -60,8 +60,11 @@ def changed_resources(
 ) -> list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]:
     """Return each resource that gets private properties: its name in the request, the resource, and the properties."""
     found = list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]()
+    unknown = list[Problem]()
     for one in request.objects:
-        spec = find_resource(view, one.name, []) if one.kind == "resource" else None
+        if len(unknown) >= MAX_PROBLEMS:  # the request will be refused
+            break
+        spec = find_resource(view, one.name, unknown) if one.kind == "resource" else None
         if spec is not None and (given := _resource(view, one, types).properties):
             found.append((one.name, spec, given))
     return found
@@ -83,11 +86,15 @@ def set_properties(
     found = objections or {}
     if not request.objects:
         problems.append(error("no_object_given", where="objects"))
-    combined = CombinedChange(view)
+    combined, refusals = CombinedChange(view), 0
     for one in request.objects:
+        if refusals >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
+            problems.append(error("more_problems", more="perhaps more problems"))
+            break
         try:
             change = _change(combined.view, one, change_context, found.get(one.name, []))
         except Refused as refused:
+            refusals += 1
             problems += [_placed(problem, one) for problem in refused.problems]
         else:
             warnings += [_placed(problem, one) for problem in change.answer.warnings]

@@ -1,16 +1,15 @@
 """Predict what a change or a loss would do, with the coordinator's own code (`core.forecast.simulate`).
 
-The event loop only copies the replica, and a thread makes the prediction. So the prediction does not block the service.
+A prediction can take seconds, so only a worker process calls these functions.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import unknown_name
-from quorate.control.execution.read_context import as_of
+from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.control.queries.explain import now
 from quorate.control.queries.objects import view_reasons
 from quorate.core.cluster_view import ClusterView
@@ -25,22 +24,21 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import Reason
-from quorate.runtime.threads import in_thread, stop_if_abandoned
 from quorate.schema.objects import AsOf, ReasonView
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 
 
-async def preview_of(context: Context, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
+def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
     """Return what would happen if the replica were as `changed_view`.
 
     The prediction changes `changed_view`, so the caller cannot use it again.
     """
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    found = await in_thread(predict, present, changed_view, decision_time)
+    found = predict(present, changed_view, decision_time)
     return replace(_preview_with_names(present, changed_view, found, seen, of), has_changes=has_changes)
 
 
-async def node_loss(context: Context, names: str) -> Preview:
+def node_loss(context: ReadContext, names: str) -> Preview:
     """Return what would happen if one or more nodes were lost at once.
 
     The names are separated by commas. Raises Refused if a name is unknown.
@@ -50,17 +48,17 @@ async def node_loss(context: Context, names: str) -> Preview:
     if problems:
         raise Refused(problems)
     shown = ", ".join(node_name(context.view, node) for node in lost)
-    return await _loss(context, frozenset(lost), f"the loss of {'nodes' if len(lost) > 1 else 'node'} {shown}")
+    return _loss(context, frozenset(lost), f"the loss of {'nodes' if len(lost) > 1 else 'node'} {shown}")
 
 
-async def quorum_loss(context: Context) -> Preview:
+def quorum_loss(context: ReadContext) -> Preview:
     """Return what would happen if the quorum resource or the witness were lost.
 
     Raises Refused if the cluster has neither a quorum resource nor a witness.
     """
     if not _has_quorum_resource(context.view):
         raise Refused([error("no_quorum_resource")])
-    return await _loss(context, frozenset({QUORUM_VOTER}), f"the loss of the {_quorum_name(context.view)}")
+    return _loss(context, frozenset({QUORUM_VOTER}), f"the loss of the {_quorum_name(context.view)}")
 
 
 def _quorum_name(view: ClusterView) -> str:
@@ -73,7 +71,7 @@ def _has_quorum_resource(view: ClusterView) -> bool:
     return QUORUM_VOTER in view.authority.voters or view.quorum_spec.model == "light_witness"
 
 
-async def site_loss(context: Context, name: str) -> Preview:
+def site_loss(context: ReadContext, name: str) -> Preview:
     """Return what would happen if all nodes of a site were lost. Raises Refused if there is no such site."""
     sites = sites_of(context.view)
     nodes = next((nodes for site, nodes in sites.items() if site.casefold() == name.casefold()), None)
@@ -81,10 +79,10 @@ async def site_loss(context: Context, name: str) -> Preview:
         raise Refused([error("no_sites", where="site")])
     if nodes is None or not name:
         raise Refused([unknown_name("site", name, [site for site in sites if site], "site")])
-    return await _loss(context, nodes, f"the loss of site {name}")
+    return _loss(context, nodes, f"the loss of site {name}")
 
 
-async def domain_loss(context: Context, name: str) -> Preview:
+def domain_loss(context: ReadContext, name: str) -> Preview:
     """Return what would happen if all nodes of a fault domain were lost. Raises Refused if there is no such one."""
     domains = fault_domains(context.view)
     one = domains.get(name.casefold())
@@ -93,7 +91,7 @@ async def domain_loss(context: Context, name: str) -> Preview:
     nodes = nodes_inside(context.view, name)
     if not nodes:
         raise Refused([error("fault_domain_empty", where="name", kind=one.kind, name=one.name)])
-    return await _loss(context, nodes, f"the loss of {one.kind} {one.name}")
+    return _loss(context, nodes, f"the loss of {one.kind} {one.name}")
 
 
 def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
@@ -110,9 +108,9 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
     return found
 
 
-async def _loss(context: Context, lost: frozenset[int], of: str) -> Preview:
+def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-    found = await in_thread(loss_of, present, lost, decision_time)
+    found = loss_of(present, lost, decision_time)
     return replace(
         _preview_with_names(present, present, found.prediction, seen, of),
         keeps_majority=found.keeps_majority,
@@ -122,18 +120,15 @@ async def _loss(context: Context, lost: frozenset[int], of: str) -> Preview:
     )
 
 
-async def forecast(context: Context) -> Forecast:
+def forecast(context: ReadContext) -> Forecast:
     """Return what would happen if any one node, any one fault domain or the quorum resource were lost now."""
     present, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
-
-    def work() -> tuple[LossView, ...]:
-        usual, losses = usual_course(present, decision_time), []
-        for kind, name, lost in _losses(present):
-            stop_if_abandoned()
-            losses.append(_loss_view(present, seen, kind, name, loss_of(present, lost, decision_time, usual)))
-        return tuple(losses)
-
-    return Forecast(as_of=seen, losses=await in_thread(work))
+    usual = usual_course(present, decision_time)
+    losses = (
+        _loss_view(present, seen, kind, name, loss_of(present, lost, decision_time, usual))
+        for kind, name, lost in _losses(present)
+    )
+    return Forecast(as_of=seen, losses=tuple(losses))
 
 
 def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:

@@ -180,6 +180,12 @@ PROBLEMS: Final[Messages] = {
         "separately.",
         remedy="list all properties: quorate properties {kind}",
     ),
+    "property_too_long": Message(
+        "the value of property {property} has more than {most} characters",
+        cause="The length of paths, commands and other values with a fixed form is limited. The entries of a list "
+        "count together.",
+        remedy="shorten the value; put a long script into a file",
+    ),
     "property_zero_byte": Message(
         "property {property} contains a zero byte, which is not allowed",
         cause="Programs and files cannot get text with a zero byte. It often comes from a script or a damaged file.",

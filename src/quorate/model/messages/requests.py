@@ -24,6 +24,34 @@ PROBLEMS: Final[Messages] = {
         cause="The fields of a request have names, so a list or a single value is not enough.",
         remedy="send the fields as a JSON object",
     ),
+    "url_too_long": Message(
+        "the path and the query of the request are longer than {most} bytes",
+        cause="No name and no parameter of the API is so long.",
+        remedy="check the names and parameters in the request",
+    ),
+    "too_many_values": Message(
+        "the body of the request has more than {most} values",
+        cause="The number is limited, so that no request can keep the service busy.",
+        remedy="send several requests, or put the changes into a file for `quorate apply`",
+    ),
+    "worker_limit": Message(
+        "the request was stopped, because it needs more than {limit}",
+        cause="Previews, comparisons, forecasts and searches run in a worker process with low priority and with "
+        "limits, so that they cannot delay a failover. Nothing was changed.",
+        remedy="ask for less in one request, or send it to a node that is less busy",
+    ),
+    "worker_busy": Message(
+        "the request has waited {seconds} s for the worker process of this node",
+        cause="A worker process runs one request at a time, and other requests came first. Nothing was changed.",
+        remedy="try again, or send the request to another node",
+        status=503,
+    ),
+    "worker_failed": Message(
+        "the worker process of this node {problem}",
+        cause="If the machine has too little memory, the kernel kills this process first. Nothing was changed.",
+        remedy="try again, or send the request to another node",
+        status=503,
+    ),
     "body_too_large": Message(
         "the body of the request is larger than {most} bytes",
         cause="The size limit protects the memory of the service. Each route of the API has its own limit.",

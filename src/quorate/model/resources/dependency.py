@@ -15,7 +15,8 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
-from quorate.model.problems import Problem, error, quoted
+from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
+from quorate.model.resources.properties import MAX_FORM_CHARACTERS
 
 Expression = tuple[tuple[str, ...], ...]
 
@@ -31,6 +32,8 @@ def parse_dependency(text: str) -> tuple[Expression, tuple[Problem, ...]]:
 
     Empty text means no dependencies.
     """
+    if len(text) > MAX_FORM_CHARACTERS:
+        return (), (error("property_too_long", where="depends_on", property="depends_on", most=MAX_FORM_CHARACTERS),)
     reader = _Reader(text)
     if not reader.tokens:
         return (), ()
@@ -56,7 +59,7 @@ class _Reader:
         if "or" in words and words.isdisjoint({"and", ",", "(", ")"}):
             self.tokens = [("(", 1), *self.tokens, (")", self.end)]
         parts = [self._part()]
-        while self.at < len(self.tokens):
+        while self.at < len(self.tokens) and len(self.problems) < MAX_PROBLEMS:
             word, place = self._next()
             if word.casefold() not in {"and", ","}:
                 self._fault(word, place, "`and`")

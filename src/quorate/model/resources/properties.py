@@ -16,10 +16,13 @@ from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
 from quorate.model.resources.health_check import read_health_check
 from quorate.model.resources.path_use import PathUse
 
+MAX_FORM_CHARACTERS: Final = 32_768
+"""The longest value that is parsed. An environment is not parsed, and can contain certificates."""
+
 _WORD: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 _DNS_LABEL: Final = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?")
 _DISK_TAG: Final = re.compile(r"(UUID|LABEL)=[^\"'\n]+")
-_NETWORK_SOURCE: Final = re.compile(r"[^\s/:][^\s/]*:[^\s]*")
+_NETWORK_SOURCE: Final = re.compile(r"[^\s/:]+:\S*")
 """SERVER:/FOLDER, where the server can be an IPv6 address in brackets, or a user and a server: USER@SERVER:/FOLDER."""
 _PLAIN_PATH: Final = re.compile(r"(/[\w.+@=,-]+( +[\w.+@=,-]+)*)+")
 _RESERVED_SHARES: Final = frozenset({"global", "homes", "printers"})
@@ -146,6 +149,8 @@ def read_value(definition: PropertyDefinition, value: PropertyValue) -> Property
     """Return the number that a text such as `5s`, `2GiB` or `never` means. Return any other value unchanged."""
     if not isinstance(value, str) or definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
         return value
+    if len(value) > MAX_FORM_CHARACTERS:
+        return value
     words = re.findall(r"[a-z]+|[0-9]", value.casefold())
     for number, name in definition.named_numbers:
         if words == re.findall(r"[a-z]+", name):
@@ -259,6 +264,8 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
         return [error("property_zero_byte", where=place, property=name)]
     if form is PropertyForm.ANY or value in ("", []):
         return []
+    if form is not PropertyForm.ENVIRONMENT and sum(map(len, texts)) + len(texts) - 1 > MAX_FORM_CHARACTERS:
+        return [error("property_too_long", where=place, property=name, most=MAX_FORM_CHARACTERS)]
     wrong = [text for text in texts if not _has_form(form, text)]
     if wrong:
         return [error("property_form", where=place, property=name, value=quoted(wrong[0]), form=_FORM_WORDS[form])]

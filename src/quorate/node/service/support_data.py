@@ -21,7 +21,7 @@ from typing import Final
 
 from quorate.control.execution.secret_values import Holder, place_of
 from quorate.core.cluster_view import ClusterView
-from quorate.model.base import replace
+from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Refused, error, quoted
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.units import unit_of
@@ -30,6 +30,7 @@ from quorate.model.secret_mask import LONG_BYTES, SecretMask
 from quorate.model.secret_rule import secret_parts
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.ports.worker import Worker
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 from quorate.schema.support import (
@@ -77,26 +78,42 @@ _PRIVATE_KEY: Final = re.compile(
 class SupportData:
     """Reads the facts and logs of one node."""
 
-    def __init__(self, file_paths: FilePaths, view: ClusterView, secret_keys: SecretKeys) -> None:
+    def __init__(self, file_paths: FilePaths, view: ClusterView, secret_keys: SecretKeys, worker: Worker) -> None:
         self._paths, self._view, self._secret_keys = file_paths, view, secret_keys
+        self._worker = worker
 
     async def describe(self, node: str, time_s: float) -> MachineDescription:
         """Return facts about this machine, and the names of its logs."""
-        facts, logs = await in_thread(lambda: (self._facts(), tuple(self._logs())))
+        reader = self._reader()
+        facts, logs = await in_thread(lambda: (reader.facts(), tuple(reader.logs())))
         return MachineDescription(node=node, time_s=time_s, facts=facts, logs=logs)
 
     async def read_log(self, request: LogRequest) -> LogPart:
         """Return the part of a log that ends at a certain byte. Raises Refused if there is no such log."""
-        return await in_thread(self._read_log, request)
+        return await self._worker.run(self._reader().read_log, request)
 
     async def read_resource_log(self, request: ResourceLogRequest) -> ResourceLog:
         """Return the newest lines of a resource from the log of the service, and from the journal of its unit."""
         known = self._view.stored_resources.get(stored_id(request.resource))
         if known is None:
             return ResourceLog()
-        return await in_thread(self._resource_log, request, known.record)
+        return await self._worker.run(self._reader().resource_log, request, known.record)
 
-    def _resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
+    def _reader(self) -> _Reader:
+        holders: list[Holder] = [known.record for known in self._view.stored_resources.values()]
+        holders += [known.record for known in self._view.fence_devices.values()]
+        holders += [known.record for known in self._view.alert_receivers.values()]
+        return _Reader(self._paths, tuple(holder for holder in holders if holder.secrets), self._secret_keys)
+
+
+class _Reader(LocalValue):
+    """Does the blocking work, in a thread or in the worker process."""
+
+    _paths: FilePaths
+    _holders: tuple[Holder, ...]
+    _secret_keys: SecretKeys
+
+    def resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
         most = min(max(request.limit, 1), MOST_LINES)
         found = list(itertools.islice(_logged_lines(self._paths.log, request), most))
         if unit := unit_of(resource.type):
@@ -107,14 +124,14 @@ class SupportData:
         shown = (replace(line, text=without_secrets(line.text, hidden)[:LINE_LENGTH]) for line in newest)
         return ResourceLog(lines=tuple(shown))
 
-    def _facts(self) -> dict[str, str]:
+    def facts(self) -> dict[str, str]:
         found = {name: _output(words) for name, words in PROGRAMS.items()}
         found |= {name: _content(Path(path)) for name, path in FILES.items()}
         found["node.toml"] = re.sub(r"://.*@", "://***@", _content(self._paths.settings))  # the password of a proxy
         hidden = self._secrets()
         return {name: without_secrets(text, hidden) for name, text in found.items() if text}
 
-    def _logs(self) -> Iterable[LogFile]:
+    def logs(self) -> Iterable[LogFile]:
         for path in sorted((*self._paths.log.glob("*.log"), *self._paths.log.glob("*.log.1"))):
             if path.is_file() and not path.is_symlink():
                 yield LogFile(name=path.name, size_bytes=path.stat().st_size)
@@ -122,8 +139,8 @@ class SupportData:
         if _own_journal(now_us, 1):
             yield LogFile(name=JOURNAL, size_bytes=now_us)
 
-    def _read_log(self, request: LogRequest) -> LogPart:
-        if request.name not in {log.name for log in self._logs()}:
+    def read_log(self, request: LogRequest) -> LogPart:
+        if request.name not in {log.name for log in self.logs()}:
             raise Refused([error("log_unknown", where="name", name=quoted(request.name))])
         if request.name == JOURNAL:
             entries = _own_journal(request.end, JOURNAL_ENTRIES)
@@ -147,10 +164,7 @@ class SupportData:
 
     def _secrets(self) -> SecretMask:
         """Return the mask for all secret values of the cluster that this node can read. For administrators only."""
-        holders: list[Holder] = [known.record for known in self._view.stored_resources.values()]
-        holders += [known.record for known in self._view.fence_devices.values()]
-        holders += [known.record for known in self._view.alert_receivers.values()]
-        return self._mask_of(holders)
+        return self._mask_of(self._holders)
 
     def _mask_of(self, holders: Iterable[Holder]) -> SecretMask:
         found = set[str]()

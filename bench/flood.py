@@ -1,0 +1,144 @@
+"""Measure a takeover with and without a flood of a viewer's most costly requests.
+
+    sudo .venv/bin/python bench/flood.py [--runs 3] [--groups 100] [--profile default|fast]
+
+The owner of a web server loses power, and a client measures the outage. The other groups only make the requests costly.
+The viewer floods both surviving nodes over TLS. Runs with and without the flood take turns.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator
+from statistics import median
+
+from real_nodes.overload import NodeLogs
+
+import many_groups
+from figures import exit_status, report, report_runs
+from quorate.lab.cluster import Lab, clear
+from quorate.lab.plan import default_folder
+from quorate.lab.probes.probing import probing
+from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
+
+LAB = "flood"
+SLOWDOWN = 1.2
+LIMIT_S = 120.0
+LEAD_S = 8.0
+"""The time before each power loss, in which the flood reaches its full strength."""
+
+VIEWER = """
+import http.client, json, os, ssl, sys, threading, time
+
+folder, address = sys.argv[1:]
+tls = ssl.create_default_context(cafile=f"{folder}/node-ca.pem")
+tls.load_cert_chain(f"{folder}/client.pem", f"{folder}/client.key")
+
+def send(path, body):
+    connection, data = http.client.HTTPSConnection(address, 7400, context=tls), body and json.dumps(body)
+    while True:
+        try:
+            connection.request("POST" if body else "GET", f"/v1/{path}", data)
+            response = connection.getresponse()
+            response.read()
+            os.write(1, f"{path} {response.status}\\n".encode())
+        except (OSError, http.client.HTTPException):
+            connection.close()
+            time.sleep(0.1)
+
+for request in json.load(open(f"{folder}/requests.json")):
+    threading.Thread(target=send, args=request, daemon=True).start()
+sys.stdin.read()
+"""
+"""Repeats each request on a connection of its own, until its input is closed."""
+
+
+def requests() -> list[tuple[str, object]]:
+    """Return the paths and bodies of the flood."""
+    disk = {"type": "file_system", "properties": {"device": f"a{':' * 100_000} x"}}
+    files = ({"new": {"resources": {"disk": disk}}}, {f"new{number}": {} for number in range(1000)})
+    paths = ("/v1/resources/rr{}/start", "/v1/groups/gg{}/start", "/v1/groups/g{}/start")
+    return 2 * [
+        *((path, None) for path in ("cluster", "properties", "forecast", "configuration", "history?text=g")),
+        *(("configuration/compare", {"text": json.dumps({"groups": groups})}) for groups in files),
+        *(("changes?preview=true", {"changes": [{"path": one.format(n)} for n in range(100)]}) for one in paths),
+    ]
+
+
+@contextlib.contextmanager
+def flood(lab: Lab) -> Iterator[None]:
+    """Flood node1 and node3 during this block. Each gets its requests from the other machine."""
+    with contextlib.ExitStack() as stack:
+        log = stack.enter_context((lab.folder / "viewer.log").open("ab"))
+        for source, target in ((lab.machine(1), lab.machine(3)), (lab.machine(3), lab.machine(1))):
+            words = (sys.executable, "-c", VIEWER, str(lab.folder / "viewer"), target.networks[0].address(target.host))
+            stack.enter_context(subprocess.Popen(lab.backend.command(source, words), stdin=subprocess.PIPE, stdout=log))
+        yield
+
+
+def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
+    """Let node2 lose power with the group. Return the outage in ms."""
+    lab = scenario.lab
+    scenario.until("three nodes vote", lambda: scenario.all_vote(3), LIMIT_S)
+    if scenario.owner().name != "node2":
+        scenario.cli(1, "group", "move", GROUP, "--to", "node2", "--wait")
+    with flood(lab) if is_flooded else contextlib.nullcontext():
+        time.sleep(LEAD_S)
+        began_s = lab.power_off(2)
+        scenario.until("another node answers", lambda: scenario.answering() not in {"", "node2"}, LIMIT_S)
+        outage_ms = scenario.measure_outage(began_s).outage_ms
+    print(f"  {'with' if is_flooded else 'without'} the flood: {outage_ms:.0f} ms", flush=True)
+    lab.power_on(2, program=PROGRAM)
+    return outage_ms
+
+
+def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
+    """Prepare the cluster, and report the figures."""
+    folder = scenario.lab.folder
+    scenario.bring_up()
+    scenario.allow_repeated_failures()
+    scenario.make_group(failback=False)
+    many_groups.create(scenario, groups)
+    scenario.cli(1, "user", "certificate", "vera", "--role", "viewer", "--folder", str(folder / "viewer"))
+    (folder / "viewer/requests.json").write_text(json.dumps(requests()))
+    logs = NodeLogs(folder)
+    with probing(scenario.lab, TARGET, scenario.record_path):
+        times_ms = [take_over(scenario, is_flooded=flooded) for flooded in (False, True) * runs]
+    responses = Counter((folder / "viewer.log").read_text().splitlines())
+    assert responses, "the flood has reached no node"
+    for line in (*(f"{count} responses: {what}" for what, count in sorted(responses.items())), *logs.stops()):
+        print(f"  {line}")
+    calm_ms, flooded_ms = times_ms[::2], times_ms[1::2]
+    report_runs(f"takeover without a flood [{profile}]", calm_ms, "ms")
+    report_runs(f"takeover under a viewer's flood [{profile}]", flooded_ms, "ms")
+    report(f"slowdown by a viewer's flood [{profile}]", median(flooded_ms) / median(calm_ms), "times", SLOWDOWN)
+    report(f"unnecessary stops under a viewer's flood [{profile}]", len(logs.stops()), "stops", 0)
+
+
+def main() -> None:
+    """Run the benchmark."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--groups", type=int, default=100)
+    parser.add_argument("--profile", choices=("default", "fast"), default="default")
+    chosen = parser.parse_args()
+    prefer_own_programs()
+    folder = default_folder(LAB)
+    if folder.exists():
+        clear(folder)
+    scenario = Scenario(Lab.make(LAB, 3, chosen.profile, namespaces=True), lambda _: None)
+    try:
+        measure(scenario, chosen.groups, chosen.runs, chosen.profile)
+    finally:
+        clear(folder)
+
+
+if __name__ == "__main__":
+    main()
+    sys.exit(exit_status())

@@ -1,0 +1,140 @@
+"""Pass jobs and their results over a socket pair.
+
+Both ends run the same release as the same user, so the messages are pickles. Pickle reads and writes frames of 64 KiB,
+and releases the GIL between them. So a large message does not stall the event loop of the service.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import copyreg
+import inspect
+import pickle
+import socket
+import traceback
+from collections.abc import Callable
+from contextvars import ContextVar
+from functools import partial
+from typing import Any, Final, cast
+
+from quorate.model.base import LocalValue
+from quorate.ports.worker import Reference
+from quorate.runtime.threads import belonging_to, in_thread
+
+
+class ChannelClosed(BaseException):
+    """The other end has gone. No job may take this for an error of its own work."""
+
+
+class Outcome(LocalValue):
+    """The result of a call, or the parts of its error. Pickle cannot rebuild errors that have their own `__init__`."""
+
+    value: Any = None
+    error: tuple[type[Exception], tuple[object, ...], dict[str, object]] | None = None
+
+    def result(self) -> Any:  # noqa: ANN401 - whatever the call has returned
+        """Return the result, or raise the error."""
+        if self.error is None:
+            return self.value
+        kind, arguments, attributes = self.error
+        error = kind.__new__(kind)
+        error.args = arguments
+        vars(error).update(attributes)
+        raise error
+
+
+class _Callback(LocalValue):
+    target: int
+    method: str
+    arguments: tuple[object, ...]
+    named: dict[str, object]
+
+
+def _outcome_of(call: Callable[[], object]) -> Outcome:
+    try:
+        return Outcome(call())
+    except MemoryError:
+        raise
+    except Exception as error:  # noqa: BLE001 - the other end raises it
+        error.add_note("".join(traceback.format_tb(error.__traceback__)))
+        return Outcome(error=(type(error), error.args, vars(error)))
+
+
+class _Channel:
+    """One end of the socket. The ends take turns, so no buffer can hold a part of the next message."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection = connection
+        self.targets = list[object]()
+
+    def send(self, message: object) -> None:
+        try:
+            with self._connection.makefile("wb") as stream:
+                pickler = pickle.Pickler(stream, pickle.HIGHEST_PROTOCOL)
+                pickler.dispatch_table = {**copyreg.dispatch_table, Reference: self._keep}
+                pickler.dump(message)
+        except OSError as problem:
+            raise ChannelClosed from problem
+
+    def receive(self) -> Any:  # noqa: ANN401 - a job, a callback or an outcome
+        try:
+            with self._connection.makefile("rb") as stream:
+                return pickle.load(stream)  # noqa: S301 - only our own process has the other end
+        except (OSError, EOFError, pickle.UnpicklingError) as problem:
+            raise ChannelClosed from problem
+
+    def _keep(self, reference: Reference) -> tuple[type[_Proxy], tuple[int]]:
+        self.targets.append(reference.target)
+        return _Proxy, (len(self.targets) - 1,)
+
+
+_to_service: Final = ContextVar[_Channel]("channel to the service")
+
+
+class _Proxy:
+    """Stands in the worker for an object of the service."""
+
+    def __init__(self, target: int) -> None:
+        self._target, self._channel = target, _to_service.get()
+        self._results = dict[str, object]()
+
+    def __getattr__(self, method: str) -> Callable[..., object]:
+        def call(*arguments: object, **named: object) -> object:
+            callback = _Callback(self._target, method, arguments, named)
+            if (key := repr(callback)) not in self._results:
+                self._channel.send(callback)
+                self._results[key] = self._channel.receive().result()
+            return self._results[key]
+
+        return call
+
+
+def serve(connection: socket.socket) -> None:
+    """Run jobs until the service closes its end. Raises MemoryError."""
+    _to_service.set(channel := _Channel(connection))
+    with contextlib.suppress(ChannelClosed):
+        while True:
+            channel.send(_outcome_of(channel.receive()))
+
+
+async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcome:
+    """Send a job, answer its callbacks, and return its outcome. Raises ChannelClosed.
+
+    After an error or a cancellation, the other end must be closed. That also ends the thread of this call.
+    """
+    loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
+
+    def execute(callback: _Callback) -> object:
+        result = getattr(channel.targets[callback.target], callback.method)(*callback.arguments, **callback.named)
+        return asyncio.run_coroutine_threadsafe(result, loop).result() if inspect.iscoroutine(result) else result
+
+    def converse() -> Outcome:
+        with own:  # the owner may close `connection` at any time, and its number could be reused
+            channel.send(job)
+            while isinstance(message := channel.receive(), _Callback):
+                channel.send(_outcome_of(partial(execute, message)))
+            return cast("Outcome", message)
+
+    with belonging_to(None):  # a worker has one job at a time, and waiting for it must not take a thread of a pool
+        return await in_thread(converse)

@@ -1,0 +1,123 @@
+"""Start a worker process for the first job. Kill it at a limit, when its caller leaves, and when it is idle."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import socket
+from collections.abc import Callable
+from functools import partial
+from typing import Final, ParamSpec, TypeVar, cast
+
+from quorate.adapters.worker import program
+from quorate.model.base import LocalValue
+from quorate.model.problems import Problem, Refused, error
+from quorate.ports.worker import WorkerName
+from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.own_programs import python_module
+from quorate.runtime.process_setup import quorate_environment
+from quorate.runtime.tasks import start_task
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+IDLE_S: Final = 30.0
+GRACE_S: Final = 3.0
+"""How long a job may go on after its caller has left. Otherwise an impatient caller would kill each starting worker."""
+log: Final = logging.getLogger("quorate.api")
+
+
+class Limits(LocalValue):
+    """What a worker may use. `time_s` applies to each job, and once more to its wait in the queue."""
+
+    time_s: float = 60.0
+    memory_mib: int = 512
+    nice: int = 10
+    """With 19, a worker would need half a minute to start beside one busy program."""
+
+
+LIMITS: Final[dict[WorkerName, Limits]] = {
+    "viewer": Limits(),
+    "operator": Limits(),
+    "administrator": Limits(time_s=300.0, memory_mib=2048, nice=5),
+    "forecast": Limits(time_s=180.0),
+    "logs": Limits(nice=5),
+}
+
+
+class WorkerProcess:
+    """Implements `ports.worker.Worker`. The kernel kills the process if the service ends."""
+
+    def __init__(self, name: WorkerName, limits: Limits) -> None:
+        self._name, self._limits = name, limits
+        self._turn = asyncio.Lock()
+        self._idle: tuple[asyncio.Task[Problem], socket.socket, asyncio.TimerHandle] | None = None
+
+    async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+        """See `Worker.run`."""
+        try:
+            async with asyncio.timeout(self._limits.time_s):
+                await self._turn.acquire()
+        except TimeoutError:
+            raise Refused([error("worker_busy", seconds=f"{self._limits.time_s:g}")]) from None
+        running = start_task(self._run(partial(job, *arguments, **named)), f"job of {self._name}", raises=Exception)
+        running.add_done_callback(lambda _: self._turn.release())
+        try:
+            return await asyncio.shield(running)
+        except asyncio.CancelledError:
+            asyncio.get_running_loop().call_later(GRACE_S, running.cancel)
+            raise
+
+    async def _run(self, job: Callable[[], T]) -> T:
+        from quorate.adapters.worker.channel import ChannelClosed, submit  # an idle node does not need pickle
+
+        process, connection = self._take_idle() or self._start()
+        try:
+            async with asyncio.timeout(self._limits.time_s):
+                try:
+                    outcome = await submit(connection, job)
+                except ChannelClosed:
+                    raise self._refusal(await process) from None
+            self._idle = process, connection, asyncio.get_running_loop().call_later(IDLE_S, process.cancel)
+        except TimeoutError:
+            raise self._refusal(error("worker_limit", limit=f"{self._limits.time_s:g} s")) from None
+        finally:
+            if self._idle is None:
+                process.cancel()
+                await asyncio.wait([process])
+        return cast("T", outcome.result())
+
+    def _refusal(self, problem: Problem) -> Refused:
+        log.warning("worker %s: %s", self._name, problem.what)
+        return Refused([problem])
+
+    def _take_idle(self) -> tuple[asyncio.Task[Problem], socket.socket] | None:
+        if self._idle is None:
+            return None
+        (process, connection, timer), self._idle = self._idle, None
+        timer.cancel()
+        return None if process.done() or process.cancelling() else (process, connection)
+
+    def _start(self) -> tuple[asyncio.Task[Problem], socket.socket]:
+        ours, theirs = socket.socketpair()
+        process = start_task(self._keep_process(theirs.fileno()), f"worker {self._name}")
+        process.add_done_callback(lambda _: theirs.close())
+        process.add_done_callback(lambda _: ours.close())
+        return process, ours
+
+    async def _keep_process(self, descriptor: int) -> Problem:
+        """Run the process until this task is cancelled. If it ends before, return why."""
+        numbers = map(str, (descriptor, self._limits.nice, self._limits.memory_mib << 20))
+        words = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
+        try:
+            ended = await ChildProgram(
+                words, limit_s=math.inf, environment=quorate_environment(), descriptors=(descriptor,)
+            ).run()
+        except OSError as problem:
+            return error("worker_failed", problem=f"did not start: {problem.strerror}")
+        if ended.status == program.OUT_OF_MEMORY:
+            return error("worker_limit", limit=f"{self._limits.memory_mib} MiB of memory")
+        if ended.errors:
+            log.warning("worker %s: %s", self._name, ended.errors[-2000:].decode(errors="replace"))
+        return error("worker_failed", problem=ended.words)

@@ -1,0 +1,32 @@
+"""The worker process. Its arguments are its name, its socket, its nice value and its memory limit in bytes."""
+
+from __future__ import annotations
+
+import os
+import resource
+import socket
+import sys
+from typing import Final
+
+from quorate.runtime.process_setup import lower_priority
+
+OUT_OF_MEMORY: Final = 12
+"""The exit status at the memory limit."""
+
+
+def main() -> None:
+    """Take the limits, and run jobs."""
+    descriptor, nice, memory_bytes = map(int, sys.argv[2:])
+    lower_priority(nice)
+    resource.setrlimit(resource.RLIMIT_DATA, (memory_bytes, memory_bytes))
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # a core dump could contain secrets
+    from quorate.adapters.worker.channel import serve  # also the imports have the low priority
+
+    try:
+        serve(socket.socket(fileno=descriptor))
+    except MemoryError:
+        os._exit(OUT_OF_MEMORY)
+
+
+if __name__ == "__main__":
+    main()

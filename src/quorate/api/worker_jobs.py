@@ -1,0 +1,106 @@
+"""The jobs that the REST application gives to a worker process (decision 0301)."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.api.call import Call
+from quorate.api.inputs import read_body, shown_problems
+from quorate.api.openapi.document import openapi
+from quorate.api.routes import ROUTES
+from quorate.api.text_views import text_of
+from quorate.control.execution.access import Caller
+from quorate.control.execution.caller_context import context_for
+from quorate.control.execution.change import ChangeResult
+from quorate.control.execution.context import Context
+from quorate.control.execution.executor import PreviewOnly
+from quorate.control.execution.read_context import ReadContext
+from quorate.control.queries.forecast import preview_of
+from quorate.core.cluster_view import ClusterView
+from quorate.model.base import LocalValue, Value, encode, encode_all_fields, replace
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Refused
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.objects import AsOf
+from quorate.schema.previews import Preview
+
+_NO_TIME: Final = AsOf(generation=0, revision=0, age_s=0.0, answered_by="")
+_VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "delete"}
+
+
+class RawRequest(LocalValue):
+    """A request whose role and size are checked, and whose body is not parsed yet. `route` is an index of `ROUTES`."""
+
+    route: int
+    caller: Caller
+    path: Mapping[str, str]
+    query: Mapping[str, str]
+    body: bytes
+    text_width: int | None
+
+
+def respond(context: Context, request: RawRequest) -> bytes:
+    """Return the body of the response to a request that changes nothing. Raises Refused or TemporarilyRefused."""
+    try:
+        answer = asyncio.run(_handle(context, request))
+    except Refused as refused:
+        raise Refused(shown_problems(refused.problems)) from None
+    return encode_all_fields(answer) if request.text_width is None else text_of(answer, request.text_width)
+
+
+async def _handle(context: Context, request: RawRequest) -> Value:
+    route, caller = ROUTES[request.route], request.caller
+    body = read_body(request.body, route.input_type)
+    call = Call(context_for(caller, context), caller, request.path, request.query, body, _ask_nobody)
+    try:
+        return await call.make_once(route.handler)
+    except PreviewOnly as seen:
+        return preview_response(context, request.route, seen.answer, seen.changed_view, has_changes=seen.has_changes)
+
+
+async def _ask_nobody(node: NodeSpec, path: str, body: bytes, /, limit_s: float = 0.0) -> bytes | None:
+    raise NotImplementedError
+
+
+def preview_response(
+    context: ReadContext, route_index: int, done: Value, changed_view: ClusterView, *, has_changes: bool
+) -> ChangeResponse:
+    """Return the response to a change that was only previewed."""
+    assert isinstance(done, ChangeResult)
+    route = ROUTES[route_index]
+    parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]
+    verb = parts[-1].replace("-", " ") if len(parts) > 1 else _VERBS.get(route.method, route.method)
+    found = preview_of(context, changed_view, f"{verb} {done.name}", has_changes=has_changes)
+    found = replace(found, digest=_digest(found))
+    return ChangeResponse(
+        id=done.id,
+        name=done.name,
+        changed=False,
+        outcome="preview",
+        warnings=done.warnings,
+        preview=found,
+        objects=done.objects,
+    )
+
+
+def _digest(preview: Preview) -> str:
+    """Return a hash of the effects, without reasons and measured times.
+
+    The reasons can contain the reason of the request, and the times can change at any moment.
+    """
+    steps = tuple(replace(step, why=(), reason_data=(), away_ms=0) for step in preview.steps)
+    unserved, waiting = (
+        tuple(replace(one, why=(), reason_data=()) for one in found) for found in (preview.unserved, preview.waiting)
+    )
+    effects = replace(preview, as_of=_NO_TIME, steps=steps, unserved=unserved, waiting=waiting)
+    return hashlib.sha256(encode(effects)).hexdigest()
+
+
+def openapi_description() -> bytes:
+    """Return the OpenAPI document."""
+    from importlib import metadata  # it loads 30 modules, which the service does not need
+
+    return encode(openapi(metadata.version("quorate")))

@@ -1,0 +1,68 @@
+"""Copy what a request needs of its node, so that a worker process can answer it. This context cannot write."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, cast
+
+from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.context import Context
+from quorate.control.execution.read_context import ContextCopy, copy_context, utc_text
+from quorate.core.authority.messages import Report
+from quorate.model.base import LocalValue
+from quorate.model.records import Snapshot
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.secret import Secret
+from quorate.ports.secret_keys import SecretKeys
+from quorate.ports.worker import Worker, WorkerName, by_reference
+
+_WORKERS: Final[Mapping[Role, WorkerName]] = {Role.OPERATOR: "operator", Role.ADMINISTRATOR: "administrator"}
+
+
+def worker_of(caller: Caller, context: Context) -> Worker:
+    """Return the worker for the role of this caller."""
+    return context.workers[_WORKERS.get(caller.role, "viewer")]
+
+
+def worker_context(context: Context) -> Context:
+    """Return the part of the context that queries and the previews of operators use, as an argument of a job."""
+    copy = copy_context(context, by_reference(context.types))
+    ids = random.Random(context.entropy(16))
+    fields = (getattr(copy, name) for name in ContextCopy.__struct_fields__)
+    made = _WorkerContext(*fields, store=_Reader(by_reference(context.store)), _report=context.report(), _ids=ids)
+    return cast("Context", made)
+
+
+class _Reader(LocalValue):
+    _store: Any
+
+    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+        return cast("Snapshot", self._store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s))
+
+
+class _NoKeys(LocalValue):
+    """A preview stores no secret and compares none, so it needs no keys."""
+
+    def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
+        del value, location
+        return Secret(set_by=set_by, key="preview", sealed=b"preview")
+
+    def open(self, secret: Secret, location: str) -> PropertyValue:
+        raise NotImplementedError
+
+
+class _WorkerContext(ContextCopy, kw_only=True):
+    store: _Reader
+    _report: Report | None
+    _ids: random.Random
+    secret_keys: SecretKeys = _NoKeys()
+
+    def report(self) -> Report | None:
+        return self._report
+
+    def wall_time(self) -> str:
+        return utc_text(self.wall_time_s(), "milliseconds")
+
+    def entropy(self, count_bytes: int) -> bytes:
+        return self._ids.randbytes(count_bytes)

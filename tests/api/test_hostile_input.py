@@ -1,0 +1,191 @@
+"""No input makes the service compute for long: every route gets huge and adversarial values in each of its fields.
+
+The tests count the CPU time of the service, in the event loop and in threads. A worker may take as long as it needs.
+"""
+
+from __future__ import annotations
+
+import gc
+import itertools
+import json
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+import httpx2
+import msgspec.inspect
+import pytest
+from hostile_texts import hostile_texts
+from in_every_process.loop_watch import slowdown
+from in_soak import SEED
+from servers.rest_server import SITE, Rest, codes, rest_server
+from twins.worker_memory import MemoryWorker
+
+from quorate.api import caller_limits
+from quorate.api.call import CHANGE_PARAMETERS, ONE_CHANGE
+from quorate.api.inputs import MAX_BODY_VALUES
+from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
+from quorate.control.execution.access import Role
+
+pytestmark = pytest.mark.no_cover
+
+LONGEST_STEP_S = 0.4
+"""The sentinel kills a service that makes no progress for about a second."""
+MOST_VALUES = MAX_BODY_VALUES - 20
+NAMES = [f"{'ab' * 29}{number:03}" for number in range(100)]
+MISSPELT = ["ba" + name[2:] for name in NAMES]
+
+
+@pytest.fixture
+async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
+    """A cluster whose names are slow to compare."""
+    async with rest_server(tmp_path) as made, made.local() as root:
+        for path, bodies in (
+            ("/v1/groups", [{"name": name} for name in NAMES]),
+            ("/v1/resources", [{**SITE, "name": name, "group": name} for name in NAMES]),
+        ):
+            changes = [{"path": path, "body": body} for body in bodies]
+            (await root.post("/v1/changes?ignore_agent=true", json={"changes": changes})).raise_for_status()
+        yield made
+
+
+@pytest.fixture
+def steps_s(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[float]]:
+    """The CPU time of each step of the event loop, and of each thread, that requests have caused."""
+    found = list[float]()
+    monkeypatch.setattr(caller_limits._Share, "charge", lambda _, used_s: found.append(used_s))
+    gc.freeze()  # a collection must not look at the objects of other tests
+    yield found
+    gc.unfreeze()
+
+
+def usual(kind: msgspec.inspect.Type, field: str = "") -> Any:
+    """Return a harmless value, with which a request gets as far as possible."""
+    match kind:
+        case msgspec.inspect.StructType():
+            return {one.name: usual(one.type, one.name) for one in kind.fields if one.required}
+        case msgspec.inspect.UnionType():
+            return usual(kind.types[0], field)
+        case msgspec.inspect.LiteralType():
+            return kind.values[0]
+        case msgspec.inspect.CollectionType():
+            return []
+        case msgspec.inspect.DictType():
+            return {}
+        case msgspec.inspect.BoolType():
+            return True
+        case msgspec.inspect.IntType() | msgspec.inspect.FloatType():
+            return 1
+        case _:
+            return {"group": NAMES[0], "type": SITE["type"], "node": "node1", "kind": "group"}.get(field, "new")
+
+
+def hostile(kind: msgspec.inspect.Type, texts: Iterator[str], size: int) -> Iterator[Any]:
+    """Yield values of this type. In each, one place is as large as `size` allows."""
+    names = (f"{MISSPELT[0][:50]}{number}" for number in range(min(size // 64, MOST_VALUES)))
+    match kind:
+        case msgspec.inspect.StructType():
+            for field in kind.fields:
+                yield from (usual(kind) | {field.name: one} for one in hostile(field.type, texts, size))
+        case msgspec.inspect.UnionType():
+            for one in kind.types:
+                yield from hostile(one, texts, size)
+        case msgspec.inspect.CollectionType():
+            yield from ([one] for one in hostile(kind.item_type, texts, size))
+            item = usual(kind.item_type)
+            text = json.dumps(item)
+            yield [item] * (size // (len(text) + 1))
+            yield [item] * (MOST_VALUES // (1 + text.count(":")))
+            if isinstance(item, str):
+                yield list(names)
+        case msgspec.inspect.DictType():
+            yield from ({"description": one} for one in hostile(kind.value_type, texts, size))
+            yield {next(texts): usual(kind.value_type)}
+            yield dict.fromkeys(names, usual(kind.value_type))
+        case msgspec.inspect.StrType() | msgspec.inspect.AnyType():
+            yield next(texts)
+            yield ",".join(itertools.islice(names, 500))
+        case msgspec.inspect.IntType():
+            yield 2**63 - 1
+        case _:
+            return
+
+
+def requests(route: Route, size: int, shape: int) -> Iterator[tuple[str, str, dict[str, str], object]]:
+    """Yield the method, path, query and body of hostile requests. `shape` chooses the first of the texts."""
+    short, long = (itertools.islice(itertools.cycle(hostile_texts(n)), shape, None) for n in (5000, size))
+    kind = msgspec.inspect.type_info(route.input_type)
+    path, body = route.path.format(name="node1" if "/nodes/" in route.path else NAMES[0]), usual(kind)
+    if "{" in route.path:
+        for name in (quote(next(short), safe=""), MISSPELT[0]):
+            yield route.method, route.path.format(name=name), {}, body
+    for parameter in route.query:
+        if parameter not in CHANGE_PARAMETERS or route.path == "/v1/changes":
+            yield route.method, path, {parameter: next(short)}, body
+    for one in (dict.fromkeys(map(str, range(size // 12)), 0), *hostile(kind, long, size)):
+        yield route.method, path, {}, one
+    if route.handler in ONE_CHANGE:
+        for paths in ([route.path.format(name=name) for name in MISSPELT], [path] * 100):
+            changes = [{"method": route.method, "path": one, "body": body} for one in paths]
+            yield "POST", "/v1/changes", {}, {"changes": changes}
+
+
+@pytest.mark.parametrize(
+    "role", ["viewer", *(pytest.param(role, marks=pytest.mark.soak) for role in ("operator", "administrator"))]
+)
+async def test_no_route_computes_for_long_in_the_service(rest: Rest, steps_s: list[float], role: str) -> None:
+    own, slow = Role[role.upper()], list[str]()
+    async with rest.remote(role) as http:
+        for number, route in enumerate(route for route in ROUTES if route.preview_role <= own):
+            size = min(route.body_limit(own), MAX_BODY_BYTES) - 1000
+            # The preview of an administrator runs the same command as the change, and leaves the cluster as it is.
+            preview = {"preview": "true"} if "preview" in route.query and own is not Role.OPERATOR else {}
+            for method, path, query, body in requests(route, size, (SEED + number) % 1000):
+                steps_s[:] = [0.0]
+                response = await http.request(method, path, params=preview | query, json=body)
+                if response.status_code == 500 or max(steps_s) > LONGEST_STEP_S * slowdown():
+                    sent = f"{method} {route.path} {query!s:.40} {body!s:.160}"
+                    slow.append(f"{max(steps_s):.2f} s, status {response.status_code}: {sent}")
+    assert not slow, "\n".join(slow)
+
+
+async def test_colons_in_a_device_and_many_misspelt_names_cost_little(rest: Rest, steps_s: list[float]) -> None:
+    disk = {"type": "file_system", "properties": {"device": f"a{':' * 30_000} x"}}
+    text = json.dumps({"groups": {"new": {"resources": {"disk": disk}}}})
+    changes = [{"path": f"/v1/resources/{name}/start"} for name in MISSPELT]
+    async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
+        assert "property_form" in codes(await viewer.post("/v1/configuration/compare", json={"text": text}))
+        assert codes(await viewer.post("/v1/changes?preview=true", json={"changes": changes})) == {"not_allowed"}
+        assert "name_unknown" in codes(await operator.post("/v1/changes", json={"changes": changes}))
+    assert max(steps_s) < LONGEST_STEP_S * slowdown()
+
+
+async def test_role_is_checked_first_and_sizes_next(tmp_path: Path) -> None:
+    async with rest_server(tmp_path) as rest, rest.remote("operator") as http:
+        for route in ROUTES:
+            path, is_allowed = route.path.format(name="x"), route.role <= Role.OPERATOR
+            response = await http.request(route.method, path, params={"preview": "x" * 20_000})
+            assert codes(response) == {"url_too_long" if is_allowed else "not_allowed"}, route.path
+            if is_allowed and route.changes and not route.in_worker:
+                assert codes(await http.request(route.method, path, content=bytes(65_537))) == {"body_too_large"}
+
+
+async def test_costly_requests_go_to_a_worker_that_no_lower_role_uses(tmp_path: Path) -> None:
+    async def workers_of(http: httpx2.AsyncClient, path: str, body: object = None) -> set[str]:
+        twins = {name: one for name, one in rest.world.workers.items() if isinstance(one, MemoryWorker)}
+        before = {name: one.jobs for name, one in twins.items()}
+        (await http.request("GET" if body is None else "POST", f"/v1/{path}", json=body)).raise_for_status()
+        return {name for name, one in twins.items() if one.jobs > before[name]}
+
+    async with rest_server(tmp_path) as rest, rest.local() as root, rest.remote("viewer") as viewer:
+        assert await workers_of(root, "configuration/apply", {"text": "groups: {web: }"}) == {"administrator"}
+        assert not await workers_of(root, "resources", SITE)
+        assert await workers_of(root, "resources/s/log") == {"logs"}
+        for role, http in (("viewer", viewer), ("administrator", root)):
+            assert await workers_of(http, "groups/web/start?preview=true", {}) == {role}
+            assert await workers_of(http, "configuration/compare", {"text": "groups:"}) == {role}
+            for path in ("configuration", "what-if/node-loss/node1", "history?text=web", "history/diff?since=1"):
+                assert await workers_of(http, path) == {role}
+            assert await workers_of(http, "forecast") == {"forecast"}
+            assert not await workers_of(http, "cluster"), "the status must not wait for a worker"

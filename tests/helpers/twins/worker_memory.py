@@ -1,0 +1,41 @@
+"""The twin of the worker process: a thread without limits. Jobs pass through the real channel."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Callable
+from contextvars import Context
+from functools import partial
+from typing import ParamSpec, TypeVar, cast
+
+from quorate.adapters.worker.channel import serve, submit
+from quorate.runtime.threads import start_thread
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+
+def _serve(connection: socket.socket) -> None:
+    with connection:
+        serve(connection)
+
+
+class MemoryWorker:
+    """Implements `ports.worker.Worker`, and counts its jobs."""
+
+    def __init__(self) -> None:
+        self._turn = asyncio.Lock()
+        self.jobs = 0
+
+    async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+        async with self._turn:
+            self.jobs += 1
+            ours, theirs = socket.socketpair()
+            served = Context().run(start_thread, partial(_serve, theirs))  # no caller pays for its CPU time
+            try:
+                with ours:
+                    outcome = await submit(ours, partial(job, *arguments, **named))
+            finally:
+                await asyncio.shield(served)
+        return cast("T", outcome.result())
