@@ -15,7 +15,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from statistics import median
 
 from real_nodes.overload import NodeLogs
@@ -59,10 +59,10 @@ sys.stdin.read()
 """Repeats each request on a connection of its own, until its input is closed."""
 
 
-def requests() -> list[tuple[str, object]]:
+def requests() -> Sequence[tuple[str, object]]:
     """Return the paths and bodies of the flood."""
     disk = {"type": "file_system", "properties": {"device": f"a{':' * 100_000} x"}}
-    files = ({"new": {"resources": {"disk": disk}}}, {f"new{number}": {} for number in range(1000)})
+    files: tuple[object, ...] = ({"new": {"resources": {"disk": disk}}}, {f"new{number}": {} for number in range(1000)})
     paths = ("/v1/resources/rr{}/start", "/v1/groups/gg{}/start", "/v1/groups/g{}/start")
     return 2 * [
         *((path, None) for path in ("cluster", "properties", "forecast", "configuration", "history?text=g")),

@@ -169,16 +169,27 @@ async def test_role_is_checked_first_and_sizes_next(tmp_path: Path) -> None:
             assert codes(response) == {"url_too_long" if is_allowed else "not_allowed"}, route.path
             if is_allowed and route.changes and not route.in_worker:
                 assert codes(await http.request(route.method, path, content=bytes(65_537))) == {"body_too_large"}
+        assert codes(await http.post("/v1/changes", json={"changes": [{}] * MAX_BODY_VALUES})) == {"too_many_values"}
+
+
+async def test_worker_has_all_that_the_previews_of_an_operator_need(rest: Rest) -> None:
+    async with rest.remote("operator") as http:
+        for route in (route for route in ROUTES if "preview" in route.query and route.role is Role.OPERATOR):
+            path = route.path.format(name="node2" if "/nodes/" in route.path else NAMES[0])
+            response = await http.post(f"{path}?preview=true", json=usual(msgspec.inspect.type_info(route.input_type)))
+            assert response.status_code < 500, route.path
 
 
 async def test_costly_requests_go_to_a_worker_that_no_lower_role_uses(tmp_path: Path) -> None:
+    twins = dict[str, MemoryWorker]()
+
     async def workers_of(http: httpx2.AsyncClient, path: str, body: object = None) -> set[str]:
-        twins = {name: one for name, one in rest.world.workers.items() if isinstance(one, MemoryWorker)}
         before = {name: one.jobs for name, one in twins.items()}
         (await http.request("GET" if body is None else "POST", f"/v1/{path}", json=body)).raise_for_status()
         return {name for name, one in twins.items() if one.jobs > before[name]}
 
     async with rest_server(tmp_path) as rest, rest.local() as root, rest.remote("viewer") as viewer:
+        twins.update((name, one) for name, one in rest.world.workers.items() if isinstance(one, MemoryWorker))
         assert await workers_of(root, "configuration/apply", {"text": "groups: {web: }"}) == {"administrator"}
         assert not await workers_of(root, "resources", SITE)
         assert await workers_of(root, "resources/s/log") == {"logs"}

@@ -7,6 +7,7 @@ import os
 import re
 import signal
 from collections.abc import AsyncIterator, Callable
+from functools import partial
 from operator import methodcaller
 from pathlib import Path
 
@@ -21,7 +22,7 @@ from quorate.model.problems import Refused
 from quorate.ports.worker import Worker, by_reference
 
 LIMITS = Limits(time_s=1000, memory_mib=200, nice=1)
-ENDLESS = "(a+)+b", "a" * 100
+ENDLESS = partial(re.compile("(a+)+b").match, "a" * 100)
 """A match that never releases the GIL."""
 
 
@@ -48,7 +49,7 @@ async def process() -> AsyncIterator[WorkerProcess]:
 async def endless_job(process: WorkerProcess) -> tuple[int, asyncio.Task[object]]:
     pid = await process.run(os.getpid)
     await until(lambda: ") S " in stat(pid, "stat"))
-    job = asyncio.create_task(process.run(re.match, *ENDLESS))
+    job = asyncio.create_task(process.run(ENDLESS))
     await until(lambda: ") R " in stat(pid, "stat"))
     return pid, job
 

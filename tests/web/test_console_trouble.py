@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from html import unescape
+from operator import methodcaller
 from pathlib import Path
 
 import httpx2
@@ -17,6 +18,7 @@ from quorate.model import keys
 from quorate.model.common_properties import CLASSES
 from quorate.model.membership import MemberRecord
 from quorate.output.service_templates import TEMPLATES
+from quorate.ports.worker import by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest
 from quorate.web.pages.remedies import remedy_of
 from quorate.web.pages.settings import GENERAL, read_value, section_of, shown_value
@@ -145,6 +147,19 @@ async def test_page_does_not_wait_for_a_node_that_is_slow_with_its_log(admin: Br
     admin.world.read_resource_log = slow
     assert "have not sent the log in time" in await read(admin, "/groups/web")
     has_page.set()
+
+
+async def test_pages_do_not_wait_for_the_first_forecast(admin: Browser) -> None:
+    may_go_on = asyncio.Event()
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(admin.world.workers["forecast"].run(methodcaller("wait"), by_reference(may_go_on)))
+        try:
+            page = await read(admin, "/")
+        finally:
+            may_go_on.set()
+    assert "Not known yet." in page
+    assert "already down" not in page
+    assert "Not known yet." not in await read(admin, "/")
 
 
 async def test_groups_are_at_risk_if_the_next_loss_costs_the_majority(admin: Browser) -> None:

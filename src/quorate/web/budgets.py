@@ -11,6 +11,8 @@ from typing import Final
 
 SHARE: Final = 0.02
 """The largest part of the time in which the service works on one view in the long run."""
+SHARES: Final = {"/v1/forecast": 0.1}
+"""The same for views that a worker process makes. Their time includes its start."""
 MOST_S: Final = 5.0
 """A request that took longer has waited for something, such as a majority. The service did not work all this time."""
 BURST_S: Final = 30.0
@@ -28,9 +30,9 @@ class Budgets:
 
     def add(self, key: Key, began_s: float, ended_s: float) -> None:
         """Remember that the service has worked on a view between these times of the event loop."""
-        self._paid_until_s[key] = (
-            max(began_s, self._paid_until_s.get(key, 0.0)) + min(ended_s - began_s, MOST_S) / SHARE
-        )
+        self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
+            ended_s - began_s, MOST_S
+        ) / SHARES.get(key[0], SHARE)
 
     def wait_s(self, *key: str) -> float:
         """Return how long it takes until the view may be asked for again."""

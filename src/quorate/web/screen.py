@@ -50,11 +50,11 @@ class Screen:
         me = await self._service.read(session, "/v1/me", WhoAmI)  # the service decides who may see anything
         status, forecast, incidents = await asyncio.gather(
             self._now.read(session, me),
-            self._views.read_slow(session, me, "/v1/forecast", Forecast),
+            self._views.read_if_ready(session, me, "/v1/forecast", Forecast),
             self._views.read(session, me, "/v1/incidents", IncidentList),
         )
         clock = Clock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
-        return summarize(status, me, forecast, incidents, clock)
+        return summarize(status, me, forecast or Forecast(as_of=status.as_of, losses=()), incidents, clock)
 
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
         """Return a page in the layout. `section` is the part of the menu to which it belongs."""

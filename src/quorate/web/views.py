@@ -19,6 +19,8 @@ from quorate.web.service import NotDone, Service
 V = TypeVar("V", bound=Value)
 OLDEST_S: Final = 10.0
 """A view is asked for again after this time, because some parts of it also change without the database."""
+FIRST_WAIT_S: Final = 2.0
+"""How long a page waits for a view that it can do without. On a busy machine, a worker needs longer to start."""
 
 
 class _Kept(MutableState):
@@ -75,6 +77,20 @@ class Views:
                 renewal = self._renewals[key] = self._ask(session, me, path, kind, {})
                 renewal.answer.add_done_callback(lambda _: self._finish_renewal(key))
         return cast("V", kept.answer.result())
+
+    async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
+        """Do the same as `read_slow`, but return None if the first answer is late or is a refusal."""
+        try:
+            async with asyncio.timeout(FIRST_WAIT_S):
+                if (first := self._kept.get((path,))) is not None:
+                    await asyncio.wait([first.answer])  # a change of the cluster must not start it again
+                return await self.read_slow(session, me, path, kind)
+        except TimeoutError:
+            if (kept := self._kept.get((path,))) is not None:
+                kept.answer.add_done_callback(lambda _: self._renewed())
+        except NotDone:
+            pass
+        return None
 
     def close(self) -> None:
         """End all requests."""

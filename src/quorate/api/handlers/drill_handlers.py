@@ -5,7 +5,9 @@ from __future__ import annotations
 from quorate.api.call import Call
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
+from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import objections
+from quorate.model.drills import Drill
 from quorate.model.problems import Problem, Refused
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import NewDrill
@@ -34,4 +36,8 @@ async def _objections(call: Call[NewDrill]) -> list[Problem]:
     context = call.context
     present, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.requested_drill(present, call.body, call.change_context())
-    return await call.worker.run(objections, present, drill, decision_time_at(present, wall_s, {}))
+    return await call.worker.run(_judge, present, drill, wall_s)
+
+
+def _judge(view: ClusterView, drill: Drill, wall_s: float) -> list[Problem]:
+    return objections(view, drill, decision_time_at(view, wall_s, {}))

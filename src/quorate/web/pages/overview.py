@@ -170,6 +170,8 @@ def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]
 
 def _risk_question(summary: ClusterSummary) -> Question:
     question, fatal, groups = "What is at risk?", fatal_losses(summary.forecast), stranded(summary.forecast)
+    if not summary.forecast.losses:
+        return Question(question, Answer("off", "Not known yet."), "The node has not calculated the forecast yet.")
     if fatal:
         answer = Answer("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster.", "/quorum")
         more = "Too few voters would be left for a majority."
